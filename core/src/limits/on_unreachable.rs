@@ -1,4 +1,4 @@
-//! The outcome of calls of a limit when no server answers.
+//! Decides the outcome of a rate limiter's or miss guard's call when no server responds.
 
 use std::time::Duration;
 
@@ -8,10 +8,10 @@ use crate::metrics::Instruments;
 use crate::op::{Answer, answered, spawned};
 use crate::util::time::Instant;
 
-/// A client waits for a new connection for the session timeout divided by this before it takes the servers for unreachable.
+/// The servers count as unreachable once the client has been disconnected for the session timeout divided by this number.
 const WAITS_PER_SESSION_TIMEOUT: u32 = 4;
 
-/// The shortest time between two warnings about the limits of one kind and name.
+/// The minimum interval between two warnings for rate limiters, or miss guards, with the same metrics name.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The outcome of a call when no server answers.
@@ -62,8 +62,8 @@ impl OnUnreachable {
         }
     }
 
-    /// Fails with `CONNECTION_LOST` if a try should not wait for a connection. With an answer of its own, it waits only through
-    /// a short gap.
+    /// Fails with `CONNECTION_LOST` if the client is disconnected and a non-waiting call should not wait for a reconnect. `Allow`
+    /// and `Deny` have a fallback answer, so they wait only through a brief interruption.
     pub(super) fn check_reachable(self, context: &Context) -> Result<()> {
         let waits = match self {
             OnUnreachable::Raise => context.supervisor().expects_connection(),
@@ -83,7 +83,8 @@ impl OnUnreachable {
         }
     }
 
-    /// Replaces the error `CONNECTION_LOST` by the chosen outcome, which `otherwise` makes for a call that is allowed or not.
+    /// For `Allow` and `Deny`, replaces a `CONNECTION_LOST` error in `answer` with `otherwise(true)` and `otherwise(false)`
+    /// respectively.
     pub(super) fn apply<T: Send + 'static>(
         self,
         context: &Context,
@@ -117,7 +118,7 @@ pub(super) fn note_degraded(instruments: &Instruments, node: &str, allowed: bool
     }
 }
 
-/// Returns the answer that `change` makes of another one. Costs no task if that is complete.
+/// Maps the result of `answer` with `change`. Spawns a task only if the result is not ready yet.
 pub(super) fn then<T: Send + 'static, U: Send + 'static>(
     context: &Context,
     mut answer: Answer<T>,
@@ -131,7 +132,8 @@ pub(super) fn then<T: Send + 'static, U: Send + 'static>(
     })
 }
 
-/// Waits until no server has been reachable for a quarter of the session timeout. So in an outage only the first callers wait.
+/// Waits until the client has been disconnected for a quarter of the session timeout. The time counts from the start of the
+/// outage, so later callers do not wait at all.
 pub(super) async fn unreachable(context: &Context) {
     context
         .supervisor()

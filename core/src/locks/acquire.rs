@@ -1,4 +1,5 @@
-//! The part of acquiring that all locks share: one deadline, a single try or a wait, and nothing left behind.
+//! The part of an acquire that all locks share: applying the deadline, trying once or waiting, and leaving the queue after a
+//! failure.
 
 use std::future::Future;
 use std::pin::Pin;
@@ -21,7 +22,7 @@ use crate::stats::{Call, Wait};
 /// in the background.
 pub(crate) const LEAVE_LIMIT: Duration = Duration::from_millis(250);
 
-/// The session timeout divided by this is how long a try without a timeout waits for the server's response.
+/// A `try_acquire` without a timeout waits for the server's response for the session timeout divided by this number.
 pub(crate) const TRIES_PER_SESSION_TIMEOUT: u32 = 4;
 
 /// A future that asks the servers what an attempt is waiting for, for the message of a timeout.
@@ -92,8 +93,8 @@ pub(crate) fn acquire<A: Attempt>(
     })
 }
 
-/// Acquires the lock if that takes no waiting, neither for others nor for the caller itself. The operation's timeout limits the
-/// wait for the server's answer.
+/// Acquires the lock if it is available now. Returns `None` if another contender or the caller itself is in the way. The
+/// operation's timeout limits only the wait for the server's response.
 pub(crate) fn try_acquire<A: Attempt>(
     context: &Arc<Context>,
     call: Call,
@@ -114,7 +115,7 @@ pub(crate) fn run_acquire(
     options: CallOptions,
     mut wait: Wait,
 ) -> impl Future<Output = Result<Guard>> + Send {
-    // Box the steps after the wait to keep this future small, because thousands of attempts may wait.
+    // The cleanup futures below are boxed to keep this future small, because thousands of attempts may be waiting at once.
     async move {
         let error = match run(&mut attempt, &context, deadline, deadline.retry()).await {
             Ok(Outcome::Acquired(guard)) => {
@@ -172,7 +173,8 @@ async fn run_try_acquire(
 /// or without one for a quarter of the session timeout. Returns `None` if the time is up.
 ///
 /// # Errors
-/// `CONNECTION_LOST` if there is no connection by then, or at once if there has been none for long. Those of `future`.
+/// `CONNECTION_LOST` if the client is still disconnected when the time is up, or immediately during a long outage. Errors from
+/// `future` are passed on.
 pub(crate) async fn try_once<T>(
     context: &Context,
     deadline: Deadline,
@@ -215,12 +217,14 @@ pub(crate) async fn try_while_connected<T>(
     }
 }
 
-/// Leaves the queue. Returns after [`LEAVE_LIMIT`] at the latest, and the rest goes on in the background.
+/// Leaves the queue, waiting at most [`LEAVE_LIMIT`]. Any remaining cleanup continues in the background when the attempt is
+/// dropped.
 async fn leave(attempt: &mut impl Attempt) {
     let _result = timeout(LEAVE_LIMIT, Box::pin(attempt.leave())).await;
 }
 
-/// Leaves the queue after `error`, which it returns. If there is no connection, that goes on in the background.
+/// Leaves the queue, and then returns `error`. If the client is disconnected or closed, returns at once and leaves the cleanup to
+/// the attempt's destructor.
 async fn leave_after(error: Error, attempt: &mut impl Attempt) -> Error {
     if !matches!(error.code(), ErrorCode::ConnectionLost | ErrorCode::Closed) {
         leave(attempt).await;

@@ -13,8 +13,7 @@ pub(crate) struct Labels {
 }
 
 impl Labels {
-    /// # Errors
-    /// `INVALID_ARGUMENT` if a client could not have this identity.
+    /// Sets the lock's identity. Fails with `INVALID_ARGUMENT` under the same rules as for a client's identity.
     pub(crate) fn set_identity(&mut self, identity: String) -> Result<()> {
         ClientOptions::check_identity(&identity)?;
         self.identity = Some(identity.into());
@@ -27,7 +26,8 @@ impl Labels {
     }
 }
 
-/// Keeps the error of an invalid option in place of a lock's path, so that every operation fails with it. The first error stays.
+/// If `checked` is an error, stores it in `path`, so that a builder method can report an invalid option through every later
+/// operation. An earlier error is not overwritten.
 pub(crate) fn keep_error<T>(path: &mut Result<T>, checked: Result<()>) {
     if let (Ok(_), Err(error)) = (&*path, checked) {
         *path = Err(error);

@@ -2,7 +2,8 @@
 //!
 //! 1. Sort the paths and remove duplicates. All clients acquire them in that order, so there is no circular wait.
 //! 2. Queue for one after another (`queue/`), all under one deadline. The locks acquired so far are provisional: they are not
-//!    lost when the lease ends, because no work depends on them yet. The last grant needs a valid lease, which then covers all.
+//!    lost when the lease ends, because no work depends on them yet. The last lock is granted only under a valid lease, and that
+//!    lease covers the earlier locks too.
 //! 3. If one cannot be acquired, release those acquired before it. If one was lost while waiting for a later one, release all of
 //!    them and go on at step 2.
 
@@ -281,7 +282,7 @@ impl MultiMutex {
     }
 }
 
-/// One attempt to acquire all of them.
+/// One attempt to acquire all the locks of a [`MultiMutex`].
 struct MultiLockAttempt {
     context: Arc<Context>,
     paths: Vec<ZnodePath>,
@@ -320,7 +321,8 @@ impl Attempt for MultiLockAttempt {
                 }
                 continue;
             }
-            // The attempt has failed, or it is a try and the lock is taken. The caller then releases the rest through `leave`.
+            // This lock was not acquired, because of an error or because a `try_acquire` found it taken. The caller will call
+            // `leave`, which releases the earlier locks.
             return outcome;
         }
         self.acquired.iter().for_each(|guard| guard.set_provisional(false));

@@ -77,7 +77,7 @@ impl Mutex {
         Mutex::counted_in(instruments, context, path, role)
     }
 
-    /// Returns a mutex that is counted in these instruments, for a recipe that is built on it.
+    /// Creates a mutex that records its metrics in `instruments`, so that a recipe built on a mutex reports them as its own.
     pub(crate) fn counted_in(
         instruments: Arc<Instruments>,
         context: SharedContext,

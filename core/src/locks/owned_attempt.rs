@@ -1,7 +1,7 @@
 //! Acquiring a lock for an owner that may hold it already:
 //!
-//! 1. An owner that may share the lock with itself runs one attempt at a time. Further attempts wait for that one. If it holds
-//!    the lock during a lapse of the lease, the attempt also waits for the end of that.
+//! 1. For a reentrant lock, an owner runs one attempt at a time, and its other attempts wait. If the owner holds the lock but the
+//!    lease has lapsed, the attempt also waits until the lease is renewed or the lock is lost.
 //! 2. If it holds the lock in a role that it can share, it gets one more hold, without any request.
 //! 3. If it holds the write lock and asks for the read lock, the write lock is downgraded at its position in the queue
 //!    (`owner/downgrade.rs`).
@@ -107,7 +107,7 @@ impl OwnedLockAttempt {
         self.turn.is_some()
     }
 
-    /// Steps 1 to 6, for an owner that will hold the lock itself.
+    /// Runs steps 1 to 6 for an owner that will keep the guard itself (`Requester::Owning`).
     async fn acquire_for(&mut self, owner: u64) -> Result<Option<Guard>> {
         let entry = self.context.shared::<Owners>().entry(&self.path, owner);
         if self.role.is_reentrant() {
@@ -119,7 +119,7 @@ impl OwnedLockAttempt {
         let guard = loop {
             let hold = match entry.route(&self.path, self.role)? {
                 Route::Join(hold) => Some(hold),
-                // `None` means that the write lock is lost. The next round then queues.
+                // The downgrade returns `None` if the write lock was lost. The next iteration then queues for the read lock.
                 Route::Downgrade(write) => Box::pin(self.downgrade().acquire(&write)).await?,
                 Route::Queue => {
                     // Give up the owner's lost nodes first, or the new node would wait behind them (step 5).

@@ -1,13 +1,13 @@
-//! Owner ids, and the run functions that the calling code is part of.
+//! Allocates owner ids, and tracks which user functions, such as the one passed to `run`, the current thread is executing.
 //!
-//! A close that is called from inside such a function does not wait for it. A loss that a call sees counts as seen by those
-//! functions only.
+//! This has two uses. If such a function closes the client, the close does not wait for that function. And when a call sees that
+//! a lock is lost, only the enclosing functions count as having seen the loss.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 thread_local! {
-    /// The owners of the functions that this thread is inside of.
+    /// The owner ids of the user functions that this thread is currently executing, outermost first.
     static ENTERED: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -43,7 +43,7 @@ pub fn unique_owner() -> u64 {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-/// Returns the owners of all functions that the caller is a part of.
+/// Returns the owner ids of the user functions that enclose this call, followed by the current thread's own id.
 pub(crate) fn current_owners() -> Vec<u64> {
     // Use `try_with`, because an exit handler may run after the thread-local storage is destroyed.
     let mut owners = ENTERED.try_with(|owners| owners.borrow().clone()).unwrap_or_default();

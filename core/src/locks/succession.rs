@@ -16,9 +16,9 @@
 //! 5. If the client's next node is not adjacent but [near](MAX_GAP), the creates of further attempts are deferred, as they are
 //!    after step 2 (`session/group_commit/succession.rs`). They are then sent together, and get consecutive numbers. So while
 //!    several processes contend, each soon gets the lock for all its waiting threads in a row, which halves the requests.
-//! 6. A successor that has waited for [`WATCH_AFTER`] watches its own node, or later if it is [far](FAR) back. It never watches
-//!    the node before it, because that node's attempt or guard tells it of the end. The same message wakes an attempt far back if
-//!    its own node or its session is gone.
+//! 6. A successor starts to watch its own node after [`WATCH_AFTER`], or later if it is [far](FAR) back in the queue. It never
+//!    watches its predecessor's node, because the predecessor's attempt or guard notifies it within the process. That notice also
+//!    wakes a successor without a watch if its own node or its session is gone.
 
 use std::any::Any;
 use std::future::Future;
@@ -47,8 +47,8 @@ pub(crate) const FAR: usize = 100;
 /// How often an attempt that is [far](FAR) back checks whether it has moved up.
 pub(crate) const POLL_EVERY: Duration = Duration::from_secs(10);
 
-/// The largest difference in sequence numbers at which the client's next node counts as getting the lock soon. A lock changes
-/// hands about this often while a create is deferred.
+/// The client's next node is expected to get the lock soon if its sequence number is at most this far behind (step 5). This is
+/// roughly the number of times that a lock changes hands while a create is deferred.
 const MAX_GAP: i32 = 8;
 
 /// The positions of one client's nodes, by directory and session.
@@ -66,10 +66,11 @@ impl PerClient for Successions {
 pub(crate) struct OwnPositions {
     /// The position that was registered last.
     last: Mutex<Weak<OwnPosition>>,
-    /// The last node with which this client held the lock, once it is released. No contender is left ahead of it. None can take
-    /// its position either: only a write lock can be downgraded, and write locks are not registered here.
+    /// The node with which this client most recently held and released the lock. No contender is left ahead of that node, so the
+    /// contender right behind it is next. A downgrade cannot put another node in its position, because write locks are not
+    /// registered here.
     last_released: Mutex<Option<Arc<str>>>,
-    /// The number of the node by which this client held the lock last.
+    /// The sequence number of the node with which this client most recently held the lock.
     held: AtomicI32,
     /// `true` if another attempt of this client got the lock at the last release, or will soon.
     returns_soon: AtomicBool,
@@ -80,7 +81,7 @@ pub(crate) struct OwnPositions {
 pub(crate) struct OwnPosition {
     positions: Arc<OwnPositions>,
     number: i32,
-    /// The data of the node, for the messages of its successor.
+    /// The identity stored in the node. The successor names it in its timeout message.
     identity: Arc<str>,
     /// An upper bound for the number of contenders ahead. 0 once the node holds the lock.
     ahead: AtomicU32,
@@ -89,7 +90,7 @@ pub(crate) struct OwnPosition {
     is_claimed: AtomicBool,
 }
 
-/// The work for which an attempt wants a lock. The recipe that uses the lock knows its type.
+/// Work that a waiting attempt lets the lock's holder do on its behalf (step 4). The recipe that uses the lock downcasts it.
 pub(crate) type DelegatedWork = Arc<dyn Any + Send + Sync>;
 
 /// The client's next node behind a position.
@@ -97,18 +98,18 @@ pub(crate) type DelegatedWork = Arc<dyn Any + Send + Sync>;
 enum Next {
     Free,
     Taken(Waiter),
-    /// The client's next node has this position, further back.
+    /// The client's next node is not adjacent, so other contenders may be in between.
     Apart(Weak<OwnPosition>),
     /// No successor will be notified any more.
     Closed,
 }
 
-/// An attempt that waits behind another of its client.
+/// An attempt that waits directly behind another attempt of the same client.
 #[derive(Debug)]
 pub(crate) struct Waiter {
     position: Weak<OwnPosition>,
     pub(crate) node: Created,
-    /// The work for which it wants the lock, if the holder can do that.
+    /// The work that the holder may do on this attempt's behalf (step 4), if any.
     pub(crate) work: Option<DelegatedWork>,
     sender: oneshot::Sender<Notice>,
 }
@@ -124,18 +125,19 @@ pub(crate) enum Notice {
     Unclear,
 }
 
-/// The wait of a successor for its [`Notice`].
+/// The future through which a successor receives its [`Notice`].
 pub(crate) struct GrantReceiver {
     number: i32,
     before: Weak<OwnPosition>,
     notice: oneshot::Receiver<Notice>,
 }
 
-/// The successors whose work the holder does. If it is dropped, they list the queue.
+/// The successors whose work the holder has taken over (step 4). If this is dropped before the work is complete, they wake up and
+/// list the queue.
 #[derive(Debug)]
 pub(crate) struct Claimed {
     pub(crate) waiters: Vec<Waiter>,
-    /// The position behind the last of them.
+    /// The client's next node behind the last claimed successor.
     next: Next,
 }
 
@@ -146,7 +148,8 @@ impl Successions {
 }
 
 impl OwnPositions {
-    /// Returns whether the last attempt still waits for the lock. Then the next one will have to wait too.
+    /// Returns whether this client's most recent attempt is still waiting for the lock. If so, a new attempt will have to wait
+    /// too.
     pub(crate) fn any_waits(&self) -> bool {
         self.last.lock().upgrade().is_some_and(|last| last.ahead() > 0)
     }
@@ -156,7 +159,7 @@ impl OwnPositions {
         self.returns_soon.load(Ordering::Relaxed)
     }
 
-    /// Returns whether `node` is the one by which this client held the lock last, and is released.
+    /// Returns whether `node` is the node with which this client most recently held and released the lock.
     pub(crate) fn was_released(&self, node: &str) -> bool {
         self.last_released.lock().as_deref() == Some(node)
     }
@@ -207,7 +210,7 @@ impl OwnPosition {
         Some(GrantReceiver { number: position.number, before: Arc::downgrade(self), notice })
     }
 
-    /// Claims the work of the successors, up to the first whose work is not `accepted` (step 4).
+    /// Takes over the work of consecutive successors, stopping at the first whose work `accepted` rejects (step 4).
     pub(crate) fn claim(&self, mut accepted: impl FnMut(&DelegatedWork) -> bool) -> Claimed {
         let (mut waiters, mut next) = (Vec::new(), self.close());
         while let Next::Taken(waiter) = &next
@@ -231,7 +234,8 @@ impl OwnPosition {
         }
     }
 
-    /// Returns whether the holder deletes the node, and will notify the attempt.
+    /// Returns whether the lock's holder has taken over this attempt's work. The holder then deletes the attempt's node and
+    /// notifies it.
     pub(crate) fn is_claimed(&self) -> bool {
         self.is_claimed.load(Ordering::Acquire)
     }
@@ -251,14 +255,15 @@ impl OwnPosition {
     /// Returns how many contenders are ahead at most.
     pub(crate) fn ahead(&self) -> usize {
         let ahead = self.ahead.load(Ordering::Relaxed) as usize;
-        // Bound it by the distance to this client's last holder, ahead of which nobody is left. Skip that if the numbers have
+        // Tighten the bound: no contender is left ahead of this client's last holder, so the difference in sequence numbers is
+        // also an upper bound. Ignore a difference that is not positive, as when the directory was recreated and its numbers
         // restarted.
         let behind_held = self.number.saturating_sub(self.positions.held.load(Ordering::Relaxed));
         if behind_held > 0 { ahead.min(behind_held as usize) } else { ahead }
     }
 
-    /// Wakes the successors whose nodes are gone, up to the first whose node `exists`. They may be too [far](FAR) back to have a
-    /// watch.
+    /// Wakes the successors whose nodes have been deleted, stopping at the first whose node `exists`. A successor that is
+    /// [far](FAR) back has no watch, so it would not notice the deletion by itself.
     pub(crate) fn close_missing(&self, exists: impl Fn(&str) -> bool) {
         let mut next = self.close();
         while let Next::Taken(waiter) = next
@@ -279,13 +284,14 @@ impl OwnPosition {
         drop(self.close());
     }
 
-    /// Does steps 2, 3 and 5 for `node`, the node of this position, which held the lock until now. Returns whether it is deleted.
+    /// Tries to pass the lock from the just released `node` to its successor (steps 2, 3 and 5). Returns `true` if that deleted
+    /// `node`. Otherwise the caller must delete it.
     pub(crate) async fn pass_on(&self, session: &Session, node: &Arc<str>) -> bool {
         // Record the release before sending the delete, whose watch event may arrive before its response.
         *self.positions.last_released.lock() = Some(node.clone());
         let mut returns_soon = false;
-        // Unless the lock is passed on here, the successor is dropped and lists the queue at once, without waiting for the
-        // delete.
+        // Every arm but the first drops the successor's sender. The successor then lists the queue at once, without waiting for
+        // the delete.
         match (self.close(), session.linked_now()) {
             (Next::Taken(Waiter { node: next, sender, .. }), Some(link))
                 if !sender.is_closed()
@@ -298,7 +304,8 @@ impl OwnPosition {
                 }
                 return true;
             }
-            // Deferring helps only with `create2`. Without it, probes keep the nodes from being adjacent
+            // Keep deferring creates only if the server supports `create2` (step 5). Without it, probe nodes use up sequence
+            // numbers between the batched creates, so the new nodes would not be adjacent anyway
             // (`session/group_commit/write.rs`).
             (Next::Apart(position), Some(link))
                 if link.has_create2()
@@ -317,7 +324,7 @@ impl OwnPosition {
 }
 
 impl GrantReceiver {
-    /// Returns the data of the node before.
+    /// Returns the identity stored in the predecessor's node.
     pub(crate) fn identity(&self) -> Option<Arc<str>> {
         self.before.upgrade().map(|before| before.identity.clone())
     }
@@ -337,7 +344,7 @@ impl Future for GrantReceiver {
 }
 
 impl Drop for GrantReceiver {
-    /// Removes the attempt from the position before it, whose release is then a plain delete.
+    /// Unregisters this attempt as a successor, so that its predecessor releases the lock with a plain delete.
     fn drop(&mut self) {
         let Some(before) = self.before.upgrade() else { return };
         let mut next = before.next.lock();

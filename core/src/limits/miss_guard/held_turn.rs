@@ -14,7 +14,8 @@ use crate::op::{Deadline, Op, Retry};
 use crate::session::{Fault, Link, Moment, Refusal, Write, Written};
 use crate::util::time::{BootInstant, Instant};
 
-/// Extra lifetime for a tombstone, because its life is measured on this machine's clock but the hold on the leader's.
+/// Extra lifetime for a tombstone, so that it outlasts its record even if the clocks drift. The tombstone expires by this
+/// machine's clock, but the record by the leader's.
 const MARGIN: Duration = Duration::from_secs(1);
 
 /// The result of a load.
@@ -36,12 +37,14 @@ pub(super) struct Load {
     pub(super) started: Instant,
 }
 
-// `guard` is declared first, so that the ZooKeeper lock is released before the next local task gets `local_lock`.
+// The locks and state of a caller that is loading a key. `guard` is declared first, so that on drop the ZooKeeper lock is
+// released before the next local task gets `local_lock`.
 #[derive(Debug)]
 pub(super) struct HeldTurn {
-    /// `None` if no server could be reached: nothing is recorded then.
+    /// The key's lock in ZooKeeper. `None` if no server could be reached, in which case the load's result is not recorded.
     pub(super) guard: Option<Guard>,
-    /// `None` if the load took too long.
+    /// The key's lock within this process. `None` once the load has exceeded its timeout, or if an offline load did not get the
+    /// lock.
     pub(super) local_lock: Option<LocalLock>,
     pub(super) local: LocalLookup,
     pub(super) key: Key,
@@ -63,8 +66,8 @@ enum Recorded {
 }
 
 impl HeldTurn {
-    /// Gives up the locks so that other callers can load, while keeping the turn for its verdict. The caller must await the
-    /// returned ZooKeeper release first, and then drop the local lock.
+    /// Gives up both locks so that other callers can load the key. The turn itself remains, so that it can still be concluded.
+    /// The caller must await the returned ZooKeeper release first, and then drop the local lock.
     pub(super) fn pass_on(&mut self) -> (Option<Op<()>>, Option<LocalLock>) {
         (self.guard.as_ref().map(Guard::release), self.local_lock.take())
     }
@@ -101,8 +104,8 @@ impl HeldTurn {
 
     /// Clears the key's misses after a load that found it (step 6).
     async fn found(self) -> Result<()> {
-        // While the lock is held, only the misses read before this load need clearing. Otherwise another load may have added
-        // some, so forget the key.
+        // If the lock is still held, it is enough to clear the misses that were read before this load. If it is not, another load
+        // may have recorded more misses, so fall back to `forget`, which reads the node again.
         let (Some(guard), Some(version)) = (&self.guard, self.load.version) else { return Ok(()) };
         let cleared = guard.is_held()
             && (self.load.record.is_empty() || self.key.clear(version.version, Retry::UntilDone).await?);

@@ -8,7 +8,8 @@
 //!    created meanwhile. The delete is safe even if the node was recreated, since only another such container can replace it
 //!    (`session/link/containers.rs`).
 //! 3. A key that has children is noted again by the client whose child goes last.
-//! 4. The rest is left to the servers: fewer keys than a batch, and those that were under way when the connection was lost.
+//! 4. The servers clean up the rest: the keys of an incomplete batch, and the keys whose delete was interrupted by a lost
+//!    connection.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -62,7 +63,8 @@ impl fmt::Debug for IdleKeys {
 async fn delete(supervisor: Arc<Supervisor>, nodes: BTreeSet<ZnodePath>) {
     tokio::time::sleep(PAUSE).await;
     let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) else { return };
-    // The read comes first, because each refused delete would cost the other writes of its request a round trip.
+    // Read each node first, and delete it only if it has no children. Deletes are batched with other writes, and a refused delete
+    // would cost those writes another round trip.
     let deletes = nodes.iter().map(async |node| {
         if let [Ok(entry)] = &link.get_grouped(&[node.as_str()], false).await[..]
             && entry.children.count == 0

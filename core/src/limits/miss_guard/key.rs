@@ -24,8 +24,8 @@ use crate::util::uuids;
 /// The number of bytes of a key's SHA-256 in the name of its node.
 const NAME_BYTES: usize = 16;
 
-/// The leader's time must be known to within the hold divided by this. Any uncertainty ends the hold early for lookups that would
-/// be answered absent, and late for those that would load.
+/// The leader's time is refreshed when its uncertainty exceeds the `hold` option divided by this number. Uncertainty blurs the
+/// end of a hold: lookups stop being answered "absent" too early, and loads may start only later.
 const TOLERANCE_DIVISOR: u128 = 16;
 
 /// A lookup skips its quorum sync if the link had one this recently, because a quorum sync is a write.
@@ -34,7 +34,7 @@ const QUORUM_SYNC_AGE: Duration = Duration::from_secs(1);
 /// The content of a key's node when it was read.
 #[derive(Clone, Debug)]
 pub(super) struct LastRead {
-    /// A time before the request was sent.
+    /// A timestamp taken just before the request was sent.
     pub(super) requested_at: Instant,
     /// `None` if there was no node.
     pub(super) version: Option<NodeVersion>,
@@ -59,8 +59,8 @@ impl LastRead {
         LastRead { requested_at, version: Some(NodeVersion { czxid, version: 0 }), record: Record::default() }
     }
 
-    /// Returns whether this read shows a miss that is newer than `since`, which lets a lookup answer absent. Finding or
-    /// forgetting the key after that miss would have cleared the record.
+    /// Returns whether this read shows a miss that was recorded after the read `since`. The lookup that made that earlier read
+    /// can then answer "absent". The miss is still valid, because finding or forgetting the key would have cleared the record.
     pub(super) fn answers(&self, since: &LastRead) -> bool {
         // Never answer a lookup that could not read the node, because it cannot tell a new miss from an old one.
         let has_changed = self.version != since.version && since.version != Some(NodeVersion::UNREACHABLE);
@@ -87,7 +87,7 @@ impl Key {
         self.node.as_str()
     }
 
-    /// Sends a request over one link after another, until it is answered.
+    /// Sends a request, and repeats it on the next connection if its response is lost, as far as `retry` allows.
     pub(super) async fn request<T, F>(&self, retry: Retry, send: impl Fn(Arc<BatchedLink>) -> F) -> Result<T>
     where
         F: Future<Output = Result<T, Fault>>,
@@ -97,7 +97,7 @@ impl Key {
             .await
     }
 
-    /// Reads the node as the leader has it now, and learns the time if that is not known. One round trip.
+    /// Reads the node's current state, and also fetches the leader's time if that is not known well enough. Takes one round trip.
     pub(super) async fn read(&self, retry: Retry) -> Result<LastRead> {
         self.request(retry, |link| async move { self.read_over(&link).await }).await?
     }
@@ -106,16 +106,17 @@ impl Key {
     pub(super) async fn read_over(&self, link: &Arc<BatchedLink>) -> Result<Result<LastRead>, Fault> {
         let (read, timed) = join(self.read_node(link, QUORUM_SYNC_AGE), self.learn_time(link)).await;
         match timed {
-            // Ignore a missing node. It has no record, so the time does not matter.
+            // Ignore a time probe that failed because the key's node is missing. There is no record then, so the time is not
+            // needed.
             Ok(()) | Err(Fault::Refused(Refusal::NoNode)) => read,
             Err(fault) => Err(fault),
         }
     }
 
     /// Reads the node after a quorum sync, or after a plain `sync` if the link had a quorum sync within `quorum_sync_age`. The
-    /// result has no misses that were forgotten before this call, whichever server is connected. The exception is a leader, which
-    /// may return them for up to `quorum_sync_age`: it answers `sync` at once, even if it was deposed or applies a write later
-    /// than a follower.
+    /// result has no misses that were forgotten before this call, whichever server is connected. The exception is a client
+    /// connected to the leader, which may see forgotten misses for up to `quorum_sync_age`. A leader answers `sync` at once, even
+    /// if it was deposed or applies a write later than a follower.
     async fn read_node(
         &self,
         link: &Arc<BatchedLink>,
@@ -246,8 +247,8 @@ pub(crate) fn is_key(name: &str) -> bool {
     name.len() == 2 * NAME_BYTES && name.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
 }
 
-/// Returns when a childless key node expires, or `None` if it is not the node of a key with misses. Without a tombstone, only a
-/// hold keeps it alive.
+/// Returns when a key's childless node may be swept, or `None` if the node is not a key with recorded misses. With no tombstone
+/// left, the node is needed only for as long as it marks the key as absent.
 pub(crate) fn key_expiry(name: &str, entry: &Entry) -> Option<i64> {
     let record = Record::decode("", &entry.data).ok().filter(|_| is_key(name))?;
     record.expiry(entry.mtime.saturating_mul(1000))

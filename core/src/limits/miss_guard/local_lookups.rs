@@ -52,13 +52,13 @@ impl Drop for LocalLock {
     }
 }
 
-/// A value that a load has found, of the type of its caller.
+/// A loaded value, type-erased so that it can be shared with other callers.
 pub(super) type SharedValue = Arc<dyn Any + Send + Sync>;
 
 /// The result of a load by a task of this process.
 #[derive(Clone, Debug)]
 pub(super) struct Loaded {
-    /// `None` if the key was missed and no server could be told.
+    /// The loaded value. `None` for a miss that could not be recorded because no server was reachable.
     pub(super) value: Option<SharedValue>,
     /// The version of the key's node during the load.
     pub(super) version: NodeVersion,
@@ -67,8 +67,8 @@ pub(super) struct Loaded {
 }
 
 impl Loaded {
-    /// Returns whether this result answers a lookup that read `since`. It does if the load ended after that read, and the key was
-    /// not forgotten between the start of the load and the lookup.
+    /// Returns whether a waiting lookup may use this result. `since` is that lookup's first read of the node. The load must have
+    /// ended after that read, and the key must not have been forgotten between the start of the load and that read.
     fn answers(&self, since: &LastRead) -> bool {
         let is_unchanged = self.started >= since.requested_at || since.version == Some(self.version);
         self.ended >= since.requested_at && is_unchanged
@@ -93,7 +93,7 @@ impl LocalLookups {
     /// Registers a lookup of the key at `node`. `within` has the IDs of the enclosing loads, followed by the lookup's own.
     ///
     /// # Errors
-    /// `WOULD_DEADLOCK` if one of them is loading the key.
+    /// `WOULD_DEADLOCK` if one of the loads in `within` is already loading this key.
     pub(super) fn register(self: &Arc<Self>, node: &ZnodePath, within: &[u64]) -> Result<LocalLookup> {
         let mut keys = self.keys.lock();
         let make = || LocalKey { lookups: 0, lock: Arc::default(), answers: Arc::default() };
@@ -112,7 +112,7 @@ impl LocalLookups {
     }
 }
 
-/// One task's lookup of a key. Dropping the last one of a key removes the key.
+/// One task's lookup of a key. Dropping the key's last lookup removes its entry from [`LocalLookups`].
 #[derive(Debug)]
 pub(super) struct LocalLookup {
     lookups: Arc<LocalLookups>,

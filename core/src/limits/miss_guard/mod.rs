@@ -3,8 +3,9 @@
 //! A key's node is `<path>/<the first 16 bytes of the key's SHA-256, in hex>`: a container whose data is the record of the key's
 //! misses, and whose children are the queue of a lock for the load (`locks/queue/`).
 //!
-//! 1. Send a `sync`, or once a second a quorum sync, and read the record, in one round trip. If the key is certainly held absent
-//!    by the leader's clock, that is the answer.
+//! 1. Send a `sync`, or once a second a quorum sync, and read the record, in one round trip. If the key has missed often enough,
+//!    the record contains a *hold*: a period in which the key counts as absent. If the leader's clock is certainly within that
+//!    period, answer "absent".
 //! 2. Otherwise wait until no other task of this process looks the same key up, and create the node if it is missing. If the leader's
 //!    time is known, the transaction of step 3 creates it, which also saves the read of step 4.
 //! 3. Queue for the key's lock. While others are ahead, watch the record: if one of them records a miss, that is the answer
@@ -81,7 +82,7 @@ pub use turn::LoadTurn;
 pub(crate) struct MissGuardState {
     local_lookups: Arc<LocalLookups>,
     tombstones: Arc<Tombstones>,
-    /// Locked by the task that asks the server for its time.
+    /// Held while a task asks the server for the leader's time, so that only one task asks at once.
     time_request: tokio::sync::Mutex<()>,
 }
 

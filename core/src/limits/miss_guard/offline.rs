@@ -20,7 +20,7 @@ use crate::path::directory_of;
 use crate::session::Moment;
 use crate::util::time::Instant;
 
-/// Returns the answer of `search`, or the one that the options choose if no server can be reached.
+/// Returns the result of `search`. If no server can be reached, returns the fallback that `on_unreachable` selects.
 pub(super) async fn search_or_choose(
     key: Key,
     rules: Rules,
@@ -53,7 +53,8 @@ pub(super) async fn search_or_choose(
     }
 }
 
-/// Waits for the other tasks of this process that load the key, and returns their answer or a turn that no server knows of.
+/// Looks up the key without a server. Waits for any other task of this client that is loading the key, and returns that task's
+/// result. If there is none, returns a turn to load that excludes only local tasks.
 async fn begin_alone(
     key: Key,
     rules: Rules,

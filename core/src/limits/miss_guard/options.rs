@@ -151,8 +151,7 @@ impl MissGuard {
         self
     }
 
-    /// # Errors
-    /// `INVALID_ARGUMENT` if an option is out of its limits.
+    /// Fails with `INVALID_ARGUMENT` if an option is out of range.
     pub(super) fn check(&self) -> Result<()> {
         ranges::THRESHOLD.check(self.rules.threshold)?;
         ranges::MISS_WINDOW.check(self.rules.window)?;

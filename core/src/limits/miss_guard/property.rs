@@ -1,4 +1,4 @@
-//! The property of the bytes of a key's misses; see `parsers/`.
+//! The property test for parsing a key's record of misses; see `parsers/`.
 
 use std::time::Duration;
 

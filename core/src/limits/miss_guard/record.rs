@@ -1,4 +1,4 @@
-//! The misses of a key, their meaning, and their bytes.
+//! The record of a key's recent misses: how it is encoded, and when it makes the key count as absent.
 
 use std::time::Duration;
 
@@ -19,21 +19,21 @@ pub(super) struct Record {
     hold: Option<Hold>,
 }
 
-/// The period in which the key is answered absent, from the beginning of the load that missed last. That moment is known only
-/// within bounds, and so is the time at which the record is read.
+/// The period in which lookups are answered "absent". It begins at the start of the last load that missed. Its end is an
+/// interval, because clients know the leader's time only approximately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Hold {
-    /// A moment before the load began.
+    /// A lower bound on the time at which that load began.
     from: i64,
     until: Moment,
 }
 
-/// The state of a key at a moment, by its record.
+/// What a key's record says about the key at a given time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum KeyState {
     /// The key is answered absent.
     Absent,
-    /// The hold may or may not be over. Waiting this long ensures that it is.
+    /// The leader's time is too uncertain to tell whether the key still counts as absent. After this long, it certainly does not.
     Soon(Duration),
     /// The key may be loaded.
     Open,
@@ -65,8 +65,8 @@ impl Record {
 
     pub(super) fn state(&self, now: Moment) -> KeyState {
         match self.hold {
-            // Ignore a hold that begins in the future, because a new leader's clock is behind. An extra load is better than an
-            // overlong hold.
+            // Ignore a hold that begins in the future, which happens if a new leader's clock is behind. An extra load is better
+            // than reporting the key as absent for too long.
             Some(hold) if now.latest < hold.from => KeyState::Open,
             Some(hold) if now.latest < hold.until.earliest => KeyState::Absent,
             Some(hold) if hold.until.latest.abs_diff(hold.until.earliest) > MAX_UNCERTAINTY => KeyState::Open,
@@ -250,7 +250,7 @@ mod tests {
             assert_eq!(error.code(), ErrorCode::BadData);
             assert!(error.message().contains("/r") && error.message().len() < 250, "{error}");
         }
-        // Meaningless times in the right format do no harm.
+        // A well-formed record with nonsensical times must not cause a panic or block the key.
         let odd = Record::decode("/r", &[&[1][..], &[0x80; 24], &[0x7f; 16]].concat()).unwrap();
         assert_eq!(odd.state(exactly(5)), KeyState::Open);
         assert!(!odd.after_miss(exactly(5), RULES).is_empty());

@@ -187,7 +187,7 @@ async fn wait_for_miss(key: &Key, behind: &Notify, first_read: &LastRead) -> Res
     loop {
         let (watch, read) = key
             .request(Retry::UntilDone, |link| async move {
-                // The watch is set first, so that no change between the two is missed.
+                // Set the watch before reading, so that a change right after the read is not missed.
                 let (watch, read) = join(link.watch(key.path()), key.read_over(&link)).await;
                 match watch {
                     Ok((_, watch)) => Ok((Some(watch), read?)),
@@ -202,7 +202,7 @@ async fn wait_for_miss(key: &Key, behind: &Notify, first_read: &LastRead) -> Res
         }
         match watch {
             Some(mut watch) => drop(watch.wait().await),
-            // The node is gone, and so is the place in the queue. Wait until the attempt has queued again.
+            // The key's node is gone, and with it this lookup's node in the queue. Wait until the attempt has queued again.
             None => behind.notified().await,
         }
     }

@@ -1,4 +1,4 @@
-//! Tombstones: children that keep a record from being deleted while it matters.
+//! Tombstones: ephemeral children that keep a key's node from being deleted while its recorded misses still count.
 //!
 //! A key's node is deleted some time after its last child (`idle_keys.rs`). So a client that records a miss also creates an
 //! ephemeral child of that node, the key's tombstone. Lock queues never mistake its name for a contender's.
@@ -25,8 +25,8 @@ use crate::session::{NodeMode, Session, Write};
 use crate::util::time::Instant;
 use crate::util::uuids;
 
-/// The maximum number of bytes of the tombstones' paths in a session. If the session has little room, they get a quarter of it.
-/// The rest is for locks.
+/// The maximum total size of one session's tombstone paths, in bytes. Tombstones are also limited to a quarter of
+/// `max_ephemeral_bytes`, which leaves the rest for locks.
 const MAX_BYTES: usize = 256 * 1024;
 
 /// The prefix of a tombstone's name. A UUID follows.
@@ -47,7 +47,7 @@ struct List {
     session: i64,
     /// Keyed by the path of the key's node.
     tombstones: BTreeMap<ZnodePath, Tombstone>,
-    /// The nodes of their keys, in the order in which they expire.
+    /// The keys of `tombstones`, ordered by expiry time.
     expiries: BTreeSet<(Instant, ZnodePath)>,
     bytes: usize,
     has_sweeper: bool,
@@ -66,7 +66,7 @@ pub(super) struct Tombstone {
 }
 
 impl Tombstone {
-    /// Returns the write that creates it, or the check that it still exists.
+    /// Returns the operation to include in a miss's transaction: a create of the tombstone, or a check if it is known to exist.
     pub(super) fn write(&self) -> Write<'_> {
         let path = self.path.as_str();
         match self.exists {
@@ -81,7 +81,7 @@ impl Tombstones {
         Tombstones { list: Mutex::default(), idle_keys }
     }
 
-    /// Returns the tombstone of the key at `node`, which then does not expire before `expires`.
+    /// Returns the tombstone for the key at `node`, adding one to the list if needed, and extends its life to at least `expires`.
     pub(super) fn tombstone(
         self: &Arc<Self>,
         context: &Context,
@@ -117,8 +117,9 @@ impl Tombstones {
         tombstone
     }
 
-    /// Records whether the tombstone exists, if that is known. Call it once no request in flight can still create it. A tombstone
-    /// that has left the list meanwhile is deleted again, because its create may have arrived after its delete.
+    /// Records whether the tombstone exists on the server, if `exists` is known. Call this only when no request in flight can
+    /// still create it. If the tombstone was evicted or expired meanwhile, it is deleted again, because the first delete may have
+    /// run before the create.
     pub(super) fn confirm(
         self: &Arc<Self>,
         context: &Context,

@@ -14,7 +14,7 @@ use crate::runtime::ProcessBound;
 use crate::util::debug::debug_fields;
 use crate::util::time::Instant;
 
-/// The longest time for which a [`report`](LoadTurn::report) delays a value that was loaded.
+/// The longest time that [`report`](LoadTurn::report) waits for the server, and so delays returning a loaded value.
 const REPORT_LIMIT: Duration = Duration::from_secs(1);
 
 /// A caller's turn to load a key: no other caller loads it meanwhile. Returned by
@@ -35,8 +35,8 @@ const REPORT_LIMIT: Duration = Duration::from_secs(1);
 /// ```
 #[must_use = "dropping a turn releases it without a verdict"]
 pub struct LoadTurn {
-    /// The lock is only taken in the process that made the turn: in a child of fork() it could be held by a thread that does not
-    /// exist there.
+    /// Wrapped in `ProcessBound`, so that a child of fork() never locks the mutex inside. A thread that does not exist in the
+    /// child could be holding it.
     turn: ProcessBound<Turn>,
 }
 
@@ -52,7 +52,7 @@ struct Turn {
 /// `None` once the turn has ended.
 type Held = Mutex<Option<Box<HeldTurn>>>;
 
-/// The effect on the caller if the servers do not confirm a verdict.
+/// Whether the call fails, or only logs a warning, if the servers do not confirm the result of a load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Unconfirmed {
     Fails,
@@ -196,12 +196,12 @@ impl LoadTurn {
     /// # }
     /// ```
     pub fn abandon(&self) {
-        // Bind the turn, so that it is dropped after the mutex is unlocked.
+        // Move the turn into a variable, so that it is dropped only after the mutex is unlocked.
         let _held = self.turn.get().ok().and_then(|turn| turn.held.lock().take());
     }
 
-    /// Takes the turn, and runs the verdict in a separate task, because the lock must not be released before the verdict is known to
-    /// be applied.
+    /// Ends the turn and records the load's result. The write runs in a separate task, so that cancelling the call cannot release
+    /// the key's lock before the write is known to be applied.
     fn conclude(&self, verdict: Verdict, unconfirmed: Unconfirmed) -> Op<()> {
         Op::attempt(|| {
             let held = self.turn.get()?.held.lock().take().ok_or_else(|| {
@@ -237,7 +237,8 @@ impl Unconfirmed {
     }
 }
 
-/// Waits for `limit` and then lets the next caller load the key. The turn remains, for its verdict.
+/// After `limit`, releases the turn's locks so that the next caller can load the key. The slow caller can still conclude its
+/// turn.
 async fn pass_on_after(limit: Duration, held: Weak<Held>) -> Result<()> {
     tokio::time::sleep(limit).await;
     let Some(held) = held.upgrade() else { return Ok(()) };

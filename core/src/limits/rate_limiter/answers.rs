@@ -1,4 +1,4 @@
-//! The answers to a limiter's calls: how long each waits for the servers, and how it fails without them.
+//! Waits for the results of a limiter's calls, applies their deadlines, and chooses the error when no server responds.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,8 @@ pub(super) fn peek(
     let seen = tried(context.clone(), deadline, choice, driver.read(context, limit)?);
     let given = context.clone();
     Ok(then(context, seen, move |seen| match seen {
-        // Report an unknown outcome as "no server". The only write of a peek renews the offer, which does not concern the caller.
+        // Report `CONNECTION_LOST` instead of `INDETERMINATE`. A peek acquires no permits and writes only to renew this client's
+        // offered limit, so the caller need not care whether the write was applied.
         Err(error) if error.code() == ErrorCode::Indeterminate => given.check_open().and(Err(no_server())),
         seen => Ok(driver.peek_at(&given, permits, seen?)),
     }))
@@ -87,7 +88,8 @@ pub(super) fn while_reachable<T: Send + 'static>(context: Arc<Context>, verdict:
     })
 }
 
-/// Returns the error of an acquire that has waited for its whole `budget`. `choice` later replaces a `CONNECTION_LOST`.
+/// Returns the error for an acquire that has waited for its whole timeout, `budget`. If the error is `CONNECTION_LOST`,
+/// [`OnUnreachable::apply`] later turns it into a grant or a denial.
 pub(super) fn at_deadline(
     driver: &Driver,
     context: &Context,
@@ -100,8 +102,9 @@ pub(super) fn at_deadline(
             "timed out acquiring permits: not connected to a server at the deadline, and none were acquired";
         return if choice == OnUnreachable::Raise { Error::unanswered(message) } else { no_server() };
     };
-    // Blame the server only if the request is old and a response is outstanding. A busy limiter usually has a young request
-    // pending, and a contended one an old request that is backing off.
+    // Blame the server only if the request has been pending for long and the link is waiting for a response. Neither is enough
+    // alone: a busy limiter nearly always waits for some response, and under contention a request stays pending while it backs
+    // off.
     let is_silent = driver.has_asked_for((budget / 2).min(OVERDUE)) && link.awaits_response();
     match choice {
         _ if !is_silent => timed_out(driver.retry_after(context, permits)),

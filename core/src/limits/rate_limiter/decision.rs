@@ -1,4 +1,4 @@
-//! The answer to a caller that wants to know more than whether it was granted permits.
+//! The detailed result of `check` and `peek`: whether the call is allowed, how many permits remain, and when to retry.
 
 use std::time::Duration;
 
@@ -45,7 +45,7 @@ pub struct Decision {
 }
 
 impl Decision {
-    /// Returns the decision of a client that knows no more than its own limit.
+    /// Returns a decision based only on `limit`, for use when the state of the node is unknown.
     pub(super) fn unknown(allowed: bool, limit: &Limit) -> Decision {
         let retry_after = if allowed { Duration::ZERO } else { limit.per().min(UNKNOWN_RETRY) };
         Decision {

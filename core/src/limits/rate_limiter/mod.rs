@@ -1,31 +1,33 @@
 //! A rate limiter: a number of permits in any period of a given length, for all clients together.
 //!
-//! 1. The node records, for the permits reserved last, until when each may be used, in the leader's time (`shared/reservations.rs`). It
-//!    drops those that are a window old.
-//! 2. A client reserves permits for itself in one conditional write of the node (`ledger/`). Each may be used from the first
-//!    moment on at which no window gets too many (`shared/window.rs` proves it), until a fiftieth of the window after that. This
-//!    interval is a *slot*. If all permits of a window are taken, the moment lies in the future: the queue of the waiters of all
-//!    clients is in the node. A caller whose moment is more than about a window away gets a *place*, which only moves the end of
-//!    the queue. Its client claims a slot for it when the moment comes near.
-//! 3. From the first permit on that a caller has to wait for, permits are spread: the next one may be used a period divided by
-//!    its permits later. That ends when a window has passed without a queue. So an idle limiter grants a burst, and a queue is
-//!    served evenly.
+//! 1. The limiter's node lists the recently reserved permits, each with the latest time at which it may be used, on the ZooKeeper
+//!    leader's clock (`shared/reservations.rs`). Entries older than one window are dropped.
+//! 2. A client reserves permits with one conditional write of the node (`ledger/`). Each permit gets a *slot*, the interval in
+//!    which it may be used. The slot starts at the earliest time that keeps every window within the limit (`shared/window.rs` has
+//!    the proof), and lasts a fiftieth of the window. If the current window is full, the slot lies in the future, so the node
+//!    also acts as the queue for the waiters of all clients. A caller that must wait for more than about one window gets a
+//!    *place* instead, which the node records only by moving the end of the queue. Shortly before that time, the client *claims*
+//!    the place, which turns it into a slot.
+//! 3. Once a caller has to wait, permits are *spread*: consecutive permits are `per / permits` apart. Spreading stops when a
+//!    whole window has passed without a queue. So an idle limiter grants a burst, and a queue is served at an even pace.
 //! 4. The client grants a permit if it is certain that the leader's clock is within the slot (`session/link/server_clock.rs`). A slot
 //!    that was missed is never granted.
 //! 5. The waiters of one client are served in the order of arrival (`local/scheduler/`), with any of the permits that the client
-//!    has (`local/permit_cache.rs`). So the permits of a caller that has gone are used by the next one. One write asks for what all
-//!    waiters lack, while others still wait for their moment. A client reserves at most a quarter of a window's permits at a time.
-//! 6. A client that uses many permits of a fast limiter reserves some in advance (`local/prefetch.rs`): most callers are then served
-//!    without a request.
-//!    Where many clients compete, one whose callers are in a loop reserves its share of the permits that became free since its last
-//!    turn. So the clients write rarely enough for those that are further away.
+//!    has (`local/permit_cache.rs`). So the permits of a caller that has gone are used by the next one. One write reserves
+//!    permits for all waiters that have none yet, even while earlier waiters are still waiting for their slots. A client reserves
+//!    at most a quarter of a window's permits at a time.
+//! 6. A client that uses many permits of a fast limiter reserves some in advance (`local/prefetch.rs`): most callers are then
+//!    served without a request. When many clients compete, a client whose callers acquire in a loop reserves its share of the
+//!    permits that became free since its last turn. That keeps writes rare enough for clients with higher latency to get their
+//!    turn.
 //! 7. With its next write a client reports the use of its permits. Unused ones become free again. A client that misses slots, or
 //!    has slow servers, asks for longer ones, and reports that they were used earlier. The slots and places of callers that have
 //!    gone are returned, at the latest when the client is closed. Those of a client that died stay counted until their end.
 //! 8. While the last known state of the node shows that nothing becomes free in time, callers are refused without a request.
 //! 9. The limit is in the node, and `shared/configuration.rs` describes how it changes. If the leader's clock goes back, because another
 //!    server leads, the client that notices it moves all moments in the node back by the difference.
-//! 10. A caller that reserves keeps the slots of its permits, so that it can free exactly those later (`permit_reservation.rs`).
+//! 10. A caller of `reserve` keeps the slots of its permits, so that it can free exactly those permits later
+//!     (`permit_reservation.rs`).
 //! 11. A pause fills the window until its end, and voids all slots (`shared/reservations/pause.rs`).
 
 mod answers;
@@ -111,7 +113,8 @@ pub struct RateLimiter {
     prefers_stored: bool,
     /// Set by the first call. It keeps this client's state of the limiter alive.
     driver: OnceLock<Arc<Driver>>,
-    /// Set by the first call for permits, which makes the limit of this handle that of the client.
+    /// Set once this handle's limit has become the limit that the client offers to the node. The first call for permits does
+    /// that.
     offered: OnceLock<()>,
     waits: Arc<Recorder>,
     instruments: Arc<Instruments>,
@@ -367,14 +370,15 @@ impl RateLimiter {
         }
     }
 
-    /// Makes the limit of this handle that of the client, at its first call for permits.
+    /// Makes this handle's limit the one that the client offers to the node (`shared/configuration.rs`). Only the first call has
+    /// an effect.
     fn offer(&self) {
         if let Ok((context, driver, limit)) = self.driver() {
             self.offered.get_or_init(|| driver.offer(context, limit, self.prefers_stored));
         }
     }
 
-    /// Returns the function that makes a decision without a server.
+    /// Returns a function that builds the degraded [`Decision`] that the caller gets when no server responds.
     fn undecided(&self) -> impl FnOnce(bool) -> Result<Decision> + Send + 'static {
         let parts = self.parts.clone();
         move |allowed| Ok(Decision { degraded: true, ..Decision::unknown(allowed, &parts?.1) })
@@ -390,7 +394,8 @@ impl RateLimiter {
         }
     }
 
-    /// Returns an operation for permits whose answer comes from `enter`, or from `otherwise` if no server answers.
+    /// Builds an operation that acquires permits. `enter` submits the call to the driver. If no server responds and
+    /// `on_unreachable` is `Allow` or `Deny`, `otherwise` produces the result instead.
     fn limit<T: Send + 'static>(
         &self,
         permits: u64,
@@ -410,7 +415,7 @@ impl RateLimiter {
         })
     }
 
-    /// Returns an operation whose answer comes from `enter`.
+    /// Validates the handle and `permits`, and builds an operation that calls `enter` when it starts.
     fn start<T: Send + 'static>(
         &self,
         permits: u64,
@@ -436,7 +441,8 @@ impl RateLimiter {
     }
 }
 
-/// Counts an acquire. A timeout for lack of a response is an error, unless the caller has chosen to be denied then.
+/// Records the outcome of an acquire in the metrics. A timeout counts as a denial. If it was caused by an unresponsive server, it
+/// counts as an error instead, unless `denies_unreachable` is set.
 fn count_acquire<T>(counts: &Instruments, outcome: &Result<T>, denies_unreachable: bool) {
     counts.count_decision(match outcome {
         Err(error)

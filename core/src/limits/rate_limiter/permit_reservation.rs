@@ -1,7 +1,7 @@
 //! Permits that are taken as an estimate, and settled when the real cost is known.
 //!
-//! 1. `reserve` waits as `acquire` does. The reservation then takes the slots of its permits out of the client's cache, so the client
-//!    keeps nothing for it, and no refund finds them.
+//! 1. `reserve` waits as `acquire` does. The reservation then takes the slots of its permits out of the client's cache, so the
+//!    client keeps no state for the reservation, and `refund` cannot return its permits.
 //! 2. To settle below the estimate, the client reports the rest of those slots as unused. The node ignores slots that it no longer counts.
 //! 3. To settle above the estimate, the client adds the excess to the window, as used now.
 
@@ -35,7 +35,7 @@ pub struct PermitReservation {
     limiter: RateLimiter,
     permits: u64,
     degraded: bool,
-    /// `None` once it is settled, and while that is under way.
+    /// The reserved permits. `None` while `settle` is running, and after it has finished.
     unsettled: Arc<Mutex<Option<Grant>>>,
 }
 

@@ -1,4 +1,4 @@
-//! The property of a rate limiter's bytes; see `parsers/`.
+//! The property test for parsing a rate limiter's node; see `parsers/`.
 
 use std::time::Duration;
 

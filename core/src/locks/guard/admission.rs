@@ -1,4 +1,5 @@
-//! A hook on each new guard, through which a closing client waits for the locks that are still granted, or refuses them.
+//! A hook that runs on each new guard. A closing client uses it either to wait for a lock that is granted during the close, or to
+//! refuse the grant.
 
 use std::sync::OnceLock;
 
@@ -6,7 +7,7 @@ use super::Guard;
 use crate::context::{Context, PerClient};
 use crate::error::Result;
 
-/// The check for new guards, which the close of a client sets.
+/// The check that each new guard must pass. It is unset until the client starts to close.
 #[derive(Debug, Default)]
 pub(crate) struct Admission(OnceLock<fn(&Guard) -> Result<()>>);
 
@@ -21,8 +22,7 @@ impl Admission {
         self.0.get_or_init(|| check);
     }
 
-    /// # Errors
-    /// `CLOSED` if the guard must not reach its caller.
+    /// Runs the check, if one is set. Fails with `CLOSED` if the guard must not be handed to its caller.
     pub(crate) fn check(&self, guard: &Guard) -> Result<()> {
         self.0.get().map_or(Ok(()), |check| check(guard))
     }

@@ -24,7 +24,8 @@ debug_fields!(LossHandler);
 #[derive(Debug)]
 struct HandledNodes {
     nodes: Vec<Arc<HeldNode>>,
-    /// Makes the end of the lease a loss. Set only for the program's handlers, not for a binding's own.
+    /// While this listener exists, the lock is lost as soon as the lease ends. It is set for the program's loss handlers, but not
+    /// for those that a binding registers for itself.
     _listener: Option<Listener>,
 }
 
@@ -91,8 +92,8 @@ impl Guard {
         self.keep_nodes(Some(current_owners().into()))
     }
 
-    /// Notes that a block runs under the lock until the guard is released, without making a close wait for it. `entered_by` is its
-    /// thread or task.
+    /// Records that a block, such as Python's `with`, runs under the lock until the guard is released. Closing the client does
+    /// not wait for this block. `entered_by` is the id of the thread or task that runs it.
     #[doc(hidden)]
     pub fn open_block(&self, owner: u64, entered_by: u64) {
         for hold in self.holds() {

@@ -63,7 +63,7 @@ debug_fields!(Guard, node, token);
 #[derive(Debug)]
 struct GuardState {
     context: Arc<Context>,
-    /// One for each node: a guard of several locks, or of several permits, has several.
+    /// One hold for each node. A guard of a multi-mutex, or of several semaphore permits, has more than one.
     holds: Few<Arc<Hold>>,
     /// Created by the first guarded write, because most guards never write.
     writes: OnceLock<Arc<WriteOrder>>,
@@ -103,7 +103,8 @@ impl Guard {
         Some(Guard::new(self.state.get().ok()?.context.clone(), self.hold().ok()?.held_node().join()?))
     }
 
-    /// Sets the timer that records the duration of the hold, and marks the guard as the program's. Only the first node is timed.
+    /// Sets the timer that records the duration of the hold, and marks the guard as handed to the user's program. Only the first
+    /// node is timed.
     pub(crate) fn measure(&self, held: Held) {
         self.set_in_use(true);
         if let Some(hold) = self.holds().first() {
@@ -116,7 +117,8 @@ impl Guard {
         self.holds().first()?.with_measured(change)
     }
 
-    /// Sets whether the guard only keeps the place of a call that still waits. Then it is not lost when the lease ends.
+    /// Sets whether the guard is *provisional*: held internally by an acquire that is still waiting for something else. No user
+    /// code depends on such a guard, so it is not lost when the lease ends.
     pub(crate) fn set_provisional(&self, is_provisional: bool) {
         for held_node in self.holds().iter().map(|hold| hold.held_node()) {
             held_node.session().lease_keeper().set_provisional(&**held_node, is_provisional);
@@ -155,8 +157,8 @@ impl Guard {
         all.map(Guard::of)
     }
 
-    /// Takes apart a guard of one lock that was not passed to a caller yet: ends its hold, and returns the node, which the caller
-    /// of this function must grant again or delete. Returns `None` in a child of fork().
+    /// Ends the hold of a single-lock guard that has not reached the user, without releasing the lock. Returns the node, which
+    /// the caller must grant again or delete. Returns `None` in a child of fork().
     pub(crate) fn into_held_node(self) -> Option<Arc<HeldNode>> {
         let hold = self.state.into_inner()?.holds.pop()?;
         hold.end();
@@ -441,7 +443,7 @@ impl Guard {
         self.on_first(|()| callback(), Hold::on_revoke)
     }
 
-    /// Registers `callback` with every hold, for one call in all.
+    /// Registers `callback` with every hold, and calls it only for the first hold that fires.
     fn on_first<E: 'static>(
         &self,
         callback: impl FnOnce(E) + Send + 'static,

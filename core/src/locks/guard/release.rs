@@ -60,14 +60,15 @@ impl Guard {
 
 impl Drop for GuardState {
     fn drop(&mut self) {
-        // Holds that a release has ended are left to the task of that release.
+        // Skip the holds that `release` has already ended, because its task deletes their nodes.
         let holds = self.holds.iter().filter(|hold| !hold.has_ended());
         let _background =
             delete(&self.context, holds.filter_map(|hold| end_hold(&self.context, hold)).collect());
     }
 }
 
-/// Ends a hold. Returns its node if that is neither shared, nor handed over, nor lost: then the caller must delete it.
+/// Ends a hold, and returns its node if the caller must now delete it. Returns `None` if the node is shared with another guard,
+/// was handed over, or is lost and left for the session to delete.
 fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
     let was_retained = hold.held_node().is_retained();
     let (is_first_release, held_node) = (hold.end(), hold.held_node());
@@ -83,7 +84,8 @@ fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
     }
     // Delete a retained node here too, because its block has seen no loss and expects the lock to be free after the release.
     let is_freed = was_retained && !held_node.has_guards() && held_node.loss_handlers().are_done();
-    // Skip that without a lease. The release would not wait, and a second delete would only fail the transaction of the first.
+    // Delete a retained node only while the lease is valid. Without a lease, the release does not wait for the delete anyway, and
+    // a duplicate of the session's own delete would only make their shared transaction fail.
     (held_node.close() || is_freed && held_node.session().is_alive()).then(|| held_node.clone())
 }
 

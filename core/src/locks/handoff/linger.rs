@@ -32,10 +32,10 @@ pub(super) struct Linger {
     idle_until: Option<Instant>,
     /// When the task next checks `idle_until`. It is woken only for an earlier time, so that frequent acquires do not wake it.
     next_check: Option<Instant>,
-    /// `true` once the task of step 3 runs.
+    /// `true` once the `watch_for_contenders` task has been started (step 3).
     is_watched: bool,
-    /// `true` if the lock must not linger: another client wants it, or this node had to queue, so others are likely to come
-    /// again.
+    /// `true` if the lock must not linger, because another client wants it. Also set if this client had to wait for the lock,
+    /// which suggests that other clients will soon want it again.
     pub(super) is_over: bool,
 }
 
@@ -120,7 +120,7 @@ impl LocalQueue {
             return;
         }
         tokio::select! {
-            // Poll the own node first, because its deletion fires both watches and must be reported as a loss.
+            // Poll the watch on the held node first. Deleting that node fires both watches, and must be reported as a loss.
             biased;
             event = own.wait() => if event == WatchEvent::Deleted {
                 held_node.give_up(Loss::NodeDeleted);

@@ -93,7 +93,7 @@ impl LocalQueues {
         Some(Guard::new(context.clone(), hold))
     }
 
-    /// Returns whether a task of this client holds the lock by hand-over, or waits for it.
+    /// Returns whether a task of this client holds or waits for the lock through its local queue.
     pub(crate) fn is_in_use(&self, key: &LocalQueueKey) -> bool {
         self.0.find(key).is_some_and(|local_queue| local_queue.state.lock().is_in_use())
     }
@@ -109,7 +109,7 @@ pub(crate) struct LocalQueue {
     waiter_left: Notify,
     /// Notified when this client's node has left the server's queue.
     left_server: Notify,
-    /// Notified when the lock becomes idle, and its linger ends before the task's next check.
+    /// Wakes the linger task when the lock becomes idle and must be released before that task's next scheduled check.
     became_idle: Notify,
     /// The number of hand-overs since the server granted the lock.
     handovers: AtomicU32,
@@ -131,7 +131,8 @@ struct State {
     /// The contender that this client's node waits for.
     blocker: Arc<Blocker>,
     linger: Linger,
-    /// The last waiters, if all exceeded their `max_waiters`. They get their errors once this client's node is deleted.
+    /// Waiters that were refused for exceeding `max_waiters`, if that left the local queue empty. Their errors are held back
+    /// until this client's node has left the server's queue.
     refused: Vec<(Waiter, Error)>,
 }
 
@@ -208,8 +209,8 @@ impl LocalQueue {
             let _forked = limit_hold(&guard, &waiter.options);
             match waiter.answer.send(Ok(guard)) {
                 Ok(()) => return true,
-                // The waiter was cancelled. Take its guard apart instead of dropping it, which would call this function
-                // recursively.
+                // The waiter was cancelled. End its hold with `into_held_node`, because dropping the guard would start a handoff
+                // and call this function recursively.
                 Err(returned) => drop(returned.map(Guard::into_held_node)),
             }
         }
@@ -276,7 +277,7 @@ impl LocalQueue {
                 }
             }
         }
-        // Past the limit, the rest of the cleanup goes on in the background.
+        // Wait at most `LEAVE_LIMIT` for the node's deletion. After that, it continues in the background.
         let _result = tokio::time::timeout(acquire::LEAVE_LIMIT, attempt.leave()).await;
         let refused = std::mem::take(&mut self.state.lock().refused);
         fail_refused(refused);
@@ -299,8 +300,8 @@ impl LocalQueue {
         held_node.ended().await;
     }
 
-    /// Notes how many contenders wait at the server before this client's node. Removes the waiters that have too many before them,
-    /// and returns them with that error.
+    /// Records how many contenders wait ahead of this client's node at the server. Removes the local waiters whose `max_waiters`
+    /// is now exceeded, and returns each with its error.
     fn set_ahead(&self, state: &mut State, ahead: usize) -> Vec<(Waiter, Error)> {
         state.ahead = Some(ahead);
         state.waiters.note_positions(ahead);
@@ -345,7 +346,7 @@ impl HandoffTarget for LocalQueue {
         held_node: &Arc<HeldNode>,
         options: HandoffOptions,
     ) -> bool {
-        // Only the holder of the lock gets here, so there is no concurrent update.
+        // A separate load and store is safe, because only the lock's holder runs this code.
         let handovers = self.handovers.load(Ordering::Relaxed);
         let may_hand_over = handovers < options.max && !held_node.is_revoke_requested();
         if may_hand_over {

@@ -1,6 +1,6 @@
 //! The deadline of a waiter in a local queue.
 //!
-//! Each waiter has its own timer task, independent of the queue. A grant does not pass through that task; it only ends it.
+//! Each waiter with a deadline has its own timer task. A grant goes straight to the caller, and the timer task then just exits.
 
 use std::sync::Arc;
 
@@ -38,7 +38,8 @@ impl LocalQueue {
         }
         waiter.wait.time_out();
         if takes_node_along {
-            // Past the limit, the rest of the cleanup goes on in the background.
+            // This was the last waiter, so wait for the client's node to be deleted. After `LEAVE_LIMIT`, the deletion continues
+            // in the background.
             let _in_time = tokio::time::timeout(LEAVE_LIMIT, left_server).await;
         }
         let reason = match ahead {

@@ -20,7 +20,7 @@ pub(crate) struct Waiter {
     pub(super) handoff: HandoffOptions,
     /// Its number in the order of arrival.
     number: u64,
-    /// Dropped with the waiter, which ends the wait for its deadline.
+    /// Dropped together with the waiter, which stops the waiter's timer task (`timeout.rs`).
     pub(super) timer: Option<oneshot::Receiver<()>>,
     pub(super) options: CallOptions,
     pub(super) wait: Wait,
@@ -38,7 +38,7 @@ impl Waiter {
         (Waiter { answer, requester, handoff, number: 0, timer: None, options, wait }, receiver)
     }
 
-    /// Returns its options if they concern the queue.
+    /// Returns the waiter's options if they depend on its position in the queue, as `max_waiters` does.
     fn queue_options(&self) -> Option<&OneAcquire> {
         self.options.as_deref().filter(|options| options.needs_position())
     }
@@ -66,7 +66,7 @@ pub(super) struct Waiters {
     added: u64,
     /// The number of waiters at which cancelled ones are removed.
     prune_at: usize,
-    /// `true` if a waiter may have options that concern the queue.
+    /// `true` if some waiter may have options that depend on its position. While it is `false`, `check_all` has nothing to do.
     any_options: bool,
 }
 
@@ -107,7 +107,8 @@ impl Waiters {
         self.waiting.pop_front()
     }
 
-    /// Reports a new waiter's position to its options, and checks its `max_waiters`. `ahead` contenders wait at the server.
+    /// Reports a new waiter's position to its caller, and checks its `max_waiters`. `ahead` is the number of contenders that wait
+    /// ahead of this client's node at the server.
     ///
     /// # Errors
     /// `TIMEOUT` if too many wait before it.
@@ -123,8 +124,8 @@ impl Waiters {
         from_last.all(|(index, waiter)| waiter.wait.note_position(|| ahead + index + 1));
     }
 
-    /// Notes for all waiters how many others wait before them, if `ahead` contenders wait at the server before this client.
-    /// Removes the waiters that have too many before them, and returns them with that error.
+    /// Like [`check`](Self::check), for all queued waiters. Removes the waiters whose `max_waiters` is exceeded, and returns each
+    /// with its error.
     pub(super) fn check_all(&mut self, mut ahead: usize, lock: &str) -> Vec<(Waiter, Error)> {
         let mut refused = Vec::new();
         if std::mem::take(&mut self.any_options) {

@@ -1,10 +1,10 @@
 //! The grace period: how long the node of a lost lock stays, so that its holder can stop before the next one starts.
 //!
-//! 1. After an unplanned loss, it lasts 3/8 of the session timeout (`Session::lease_margin`). It is no longer, because the
+//! 1. After an unplanned loss, it lasts 3/8 of the session timeout (`Session::lease_margin`). It cannot last longer, because the
 //!    servers could have expired the session by then.
 //! 2. After a resignation, it lasts for the client's `grace_period`, and the lease is renewed meanwhile.
-//! 3. A `grace_period` longer than step 1's is cut short when the lease ends or `max_hold` passes, so that it extends neither
-//!    limit.
+//! 3. A `grace_period` longer than 3/8 of the session timeout is cut short when the lease ends or `max_hold` passes, so that a
+//!    holder cannot extend either limit by resigning.
 //! 4. The grace period of a retained node begins when its retention ends (`lapse.rs`).
 
 use std::future::pending;

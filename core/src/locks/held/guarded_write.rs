@@ -87,11 +87,12 @@ pub(crate) async fn run(
     let is_create = matches!(write, GuardedWrite::Create { .. });
     let mut reads = matches!(write, GuardedWrite::Delete { .. });
     let mut is_overtaken = false;
-    // Bound even a call that tries only once, because an overloaded server can throttle its request indefinitely.
+    // Set a time limit even for a call that tries only once, because an overloaded server can throttle its request indefinitely.
     let end = deadline.once_within(session.timeout());
     let (link, fault) = loop {
         let link = match deadline.is_once() {
-            // Check the session here, because a holder that has resigned gets no second loss when its session ends.
+            // Check for an expired session explicitly. A hold that has resigned keeps the state `Resigned` when its session ends,
+            // so `check_writable` would not notice.
             true if session.is_gone() => return Err(lost(0)),
             true => session.linked_now().ok_or_else(not_connected)?,
             false => deadline
@@ -167,7 +168,8 @@ async fn read_in_order<'a>(
     ticket: &Ticket,
     is_create: bool,
 ) -> Result<Node<'a>, Fault> {
-    // Predict the effect of the earlier writes if possible. Waiting for them costs a batch of deletes two round trips per tree.
+    // If possible, predict the effect of the earlier writes instead of waiting for them. When a program deletes many trees at
+    // once, waiting would cost two round trips per tree.
     if !is_create
         && let Some((is_written, children)) = ticket.pending_changes()
         && let Some(node) = Node::read_if_allowed(link, path).await?.after(is_written, children)

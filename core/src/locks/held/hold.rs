@@ -23,8 +23,8 @@ pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 /// A value that a hold keeps alive, and drops when it ends.
 pub(crate) type Attachment = Box<dyn Any + Send + Sync>;
 
-/// A registration of code that waits for the loss of a hold. It lasts until it is dropped or the hold ends. It contains the owner
-/// ids of that code.
+/// Represents code that is waiting for the loss of a hold, and contains that code's owner ids. The listener stays registered
+/// until it is dropped or the hold ends.
 pub(crate) type Listener = Arc<[u64]>;
 
 /// The mutex's options for passing the lock to another task of this client when the guard is released.
@@ -128,7 +128,8 @@ impl Hold {
         let task = runtime.spawn(async move {
             tokio::time::sleep(limit).await;
             let Some(hold) = hold.upgrade() else { return };
-            // Keep the lock that `end` takes, so that the node cannot be handed to another guard between the check and the loss.
+            // Lock `callbacks`, which blocks `end`. Otherwise the hold could end right after the check below, and this task would
+            // give up a node that has been handed to another guard.
             let callbacks = hold.callbacks.lock();
             if !hold.has_ended() {
                 hold.held_node.give_up_under(callbacks, Loss::HeldTooLong);
@@ -153,7 +154,8 @@ impl Hold {
         }
     }
 
-    /// Gives the node up. Like a handler of the loss, the hold keeps the node from being deleted until it ends.
+    /// Gives the lock up voluntarily. The hold counts as a loss handler, so the node stays until the hold or the grace period
+    /// ends.
     pub(crate) fn resign(&self) {
         let callbacks = self.callbacks.lock();
         if self.keeps_others_waiting() {
@@ -204,11 +206,12 @@ impl Hold {
         !self.has_ended() && self.held_node.is_certain()
     }
 
-    /// Records that a check by code with these owner ids has found the lock not certainly held. That makes the loss final, even
-    /// if the lease has been renewed since. A released hold stays released.
+    /// Makes the loss final after the program has checked the guard and was told that the lock is not held. This applies even if
+    /// the lease has been renewed since. `owners` identifies the code that checked. A released hold stays released.
     pub(crate) fn note_failed_check(&self, owners: &[u64]) {
         self.held_node.session().note_lapse();
-        // Keep the lock that `end` takes, so that the node cannot be handed to another guard between the check and the loss.
+        // Lock `callbacks`, which blocks `end`. Otherwise the hold could end right after the check below, and this call would
+        // give up a node that has been handed to another guard.
         let callbacks = self.callbacks.lock();
         match self.has_ended() {
             false => self.held_node.give_up_under(callbacks, self.held_node.likely_loss()),
@@ -266,7 +269,7 @@ impl Hold {
         Error::new(ErrorCode::LockLost, format!("lock {}: lost: {loss}", self.held_node.lost_node()))
     }
 
-    /// Ends the hold: from now on its guard is not notified any more. Returns whether it had not ended before.
+    /// Ends the hold, so that its guard gets no more notifications. Returns `false` if the hold had already ended.
     pub(crate) fn end(&self) -> bool {
         let mut callbacks = self.callbacks.lock();
         let state = match self.held_node.state() {

@@ -1,11 +1,11 @@
-//! The run of a job, as the node of the job's mutex knows it.
+//! Links the node of a job's mutex to the current run of that job (`once/`).
 
 use std::sync::Arc;
 use std::time::SystemTime;
 
 use super::HeldNode;
 
-/// What the guards of a job's mutex and a closing client need from its run.
+/// The current run of a job. The guards of the job's mutex and a closing client reach the run through this trait.
 pub(crate) trait JobRun: Send + Sync {
     /// Returns the scheduled time of the run.
     fn due(&self) -> Option<SystemTime>;

@@ -41,7 +41,7 @@ impl HeldNode {
         (state.requester, state.has_lapsed) = (requester, false);
     }
 
-    /// Sets whether the guard is in the program's hands. Otherwise a recipe holds the node for its own use.
+    /// Sets whether the guard has been handed to the user's program. If not, a recipe holds the node for its own use.
     pub(crate) fn set_in_use(&self, is_in_use: bool) {
         self.state.lock().holder = if is_in_use { Holder::Program } else { Holder::Recipe };
     }
@@ -56,8 +56,9 @@ impl HeldNode {
         self.lose_if_listened_to();
     }
 
-    /// Declares the node lost if its session has ended. If only the lease has ended, does so unless the program has the guard and
-    /// no listener; then the next check decides.
+    /// Declares the node lost if its session or its lease has ended. The exception is a lapse while the program has the guard and
+    /// is not listening for a loss: the node then stays held, and is lost only if the program checks it before the lease is
+    /// renewed.
     pub(crate) fn lose_if_listened_to(self: &Arc<HeldNode>) {
         if self.session.is_alive() {
             return;
@@ -73,7 +74,7 @@ impl HeldNode {
         self.state.lock().has_lapsed
     }
 
-    /// Records that code with these owner ids has seen the loss. Its blocks no longer retain the node.
+    /// Records that the code identified by `owners` has seen the loss. Blocks with these owner ids no longer retain the node.
     pub(crate) fn note_loss_seen(&self, owners: &[u64]) {
         let mut state = self.state.lock();
         state.is_loss_seen = true;
@@ -104,7 +105,8 @@ impl HeldNode {
     /// Records that a block runs under the node. `runners` are the ids of the thread and task that run it.
     pub(crate) fn open_block(self: &Arc<HeldNode>, owner: u64, runners: &[u64]) -> Block {
         let mut state = self.state.lock();
-        // Forget the requester if it has passed the guard on, so that its next acquire does not give up another task's lock.
+        // Forget which thread or task acquired the guard if a different one runs the block. Otherwise a new acquire by the
+        // original requester would give up a lock that another task is now using (step 4).
         state.requester.take_if(|requester| !runners.contains(requester));
         state.blocks.push(owner);
         Block { node: self.clone(), owner }
@@ -179,8 +181,9 @@ impl HeldNode {
         })
     }
 
-    /// Gives the node up because its owner acquires the lock again (step 4). An owner never passes its guard on, so a loss that
-    /// any code has seen counts.
+    /// Called when the node's owner acquires the same lock again (step 4). Gives the node up if it was held through a lapse, no
+    /// block is running under it, and the program has seen a loss since. It does not matter which code saw the loss, because an
+    /// owner never passes its guard on.
     pub(crate) fn yield_to_owner(self: &Arc<HeldNode>) {
         let is_in_block = !self.state.lock().blocks.is_empty();
         if !is_in_block {
@@ -188,8 +191,10 @@ impl HeldNode {
         }
     }
 
-    /// Gives the node up or warns, because a call of the same client is about to wait for it (step 4). `requester` identifies the
-    /// caller when the call starts, and is `None` once the call has found that it must wait.
+    /// Called when another acquire of this client is about to wait for this node (step 4). Gives the node up if the caller would
+    /// wait for itself after a lapse, or warns if the wait may never end.
+    ///
+    /// `requester` identifies the caller when the acquire starts, and is `None` once the acquire has found that it must wait.
     pub(super) fn yield_or_warn(self: &Arc<HeldNode>, requester: Option<u64>) {
         let state = self.state.lock();
         let (is_requester, is_in_block) =

@@ -47,7 +47,7 @@ pub(crate) struct HeldNode {
     token: u64,
     since: Instant,
     state: Mutex<State>,
-    /// Wakes those that wait for a change of the phase.
+    /// Wakes the tasks that are waiting for the phase to change.
     changed: Notify,
     /// The holds that have not ended.
     holds: Mutex<Few<Weak<Hold>>>,
@@ -57,11 +57,12 @@ pub(crate) struct HeldNode {
     is_waiter_warned: AtomicBool,
     revoke_requested: AtomicBool,
     loss_handlers: LossHandlers,
-    /// The other nodes of the same guard, if it has several: the loss of one is the loss of all.
+    /// All nodes of a guard that holds several locks, such as a multi-mutex. If one of these *companions* is lost, all are lost.
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
     /// The path of the companion whose loss caused that of this node, if any.
     lost_companion: OnceLock<Arc<str>>,
-    /// The node's position among this client's nodes in the queue, through which it passes the lock on.
+    /// The node's position among this client's nodes in the lock's queue. A release uses it to pass the lock to the client's next
+    /// waiter.
     position: OnceLock<Arc<OwnPosition>>,
     job_run: OnceLock<Arc<dyn job::JobRun>>,
 }
@@ -112,7 +113,7 @@ impl HeldNode {
     pub(crate) fn set_position(&self, position: Arc<OwnPosition>) {
         position.note_ahead(0);
         let position = self.position.get_or_init(|| position);
-        // If the node was lost before the position was set, the report of the loss has missed the position.
+        // If the node is already lost, tell the position now. `report_loss` could not do so before the position was set.
         if !self.is_current() {
             position.lose();
         }
@@ -153,7 +154,8 @@ impl HeldNode {
         self.state.lock().phase
     }
 
-    /// Applies the event that `event` derives from the state, if any. Returns whether this call ended the phase `Held`.
+    /// Calls `event` with the state locked, and applies the event that it returns, if any, to the phase. Returns whether this
+    /// call moved the node out of `Phase::Held`.
     fn apply(&self, event: impl FnOnce(&mut State) -> Option<Event>) -> bool {
         let mut state = self.state.lock();
         let before = state.phase;
@@ -198,7 +200,8 @@ impl HeldNode {
         self.give_up_under((), loss);
     }
 
-    /// Does the same as [`give_up`](HeldNode::give_up), and drops `lock` between the change of the state and the report.
+    /// Like [`give_up`](HeldNode::give_up), for a caller that holds a mutex guard, `lock`. The guard is dropped after the node is
+    /// marked as lost and before the loss is reported, because reporting locks the same mutex.
     fn give_up_under(self: &Arc<HeldNode>, lock: impl Sized, loss: Loss) {
         let Some(companions) = self.end_with_companions(loss) else { return };
         drop(lock);
@@ -212,7 +215,7 @@ impl HeldNode {
         self.is_current().then(|| self.add_hold(&mut holds))
     }
 
-    /// Removes a hold from those that are notified.
+    /// Removes `hold` from the node, so that it is no longer notified of a loss or a revoke request.
     pub(crate) fn leave(&self, hold: &Hold) {
         let mut holds = self.holds.lock();
         holds.retain(|other| !std::ptr::eq(other.as_ptr(), hold));
@@ -222,8 +225,8 @@ impl HeldNode {
         }
     }
 
-    /// Releases the node if no hold is left. Returns whether the caller must delete it then: a lost node is deleted without a
-    /// release, once its loss was reported.
+    /// Marks the node as released if no hold is left. Returns whether the caller must now delete it. Returns `false` for a lost
+    /// node, because `report_loss` schedules that deletion.
     pub(crate) fn close(&self) -> bool {
         // Keep the holds locked, so that none can be added between the check and the release.
         let holds = self.holds.lock();
@@ -271,7 +274,8 @@ impl HeldNode {
         self.revoke_requested.load(Ordering::Acquire)
     }
 
-    /// Notes that somebody listens for the loss of the node, which then needs a watch soon.
+    /// Records that the program is listening for a loss or a revoke request, so that the lease keeper sets a watch on the node
+    /// soon.
     pub(crate) fn add_listener(&self) {
         self.has_listener.store(true, Ordering::Release);
     }

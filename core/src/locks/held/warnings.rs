@@ -12,8 +12,8 @@ use crate::util::stderr::OnceEachProcess;
 impl HeldNode {
     /// Returns the reason of a loss in metrics, or `None` if the program asked for it.
     pub(super) fn reason_of(&self, loss: Loss) -> Option<Reason> {
-        // Count a deleted node as part of the client's close too, because its watch may fire before the lease keeper reports the
-        // close.
+        // Don't count a deleted node as a loss if the client is closed. Closing the session deletes the node, and the node's
+        // watch may fire before the lease keeper reports the close.
         let is_close = !loss.leaves_node() && self.session.is_closed();
         loss.reason().filter(|_| !is_close)
     }

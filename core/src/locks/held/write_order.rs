@@ -19,9 +19,9 @@ pub(crate) struct WriteOrder(Mutex<Writes>);
 #[derive(Debug, Default)]
 struct Writes {
     last_started: u64,
-    /// The number of the latest write that was allowed to be sent.
+    /// The sequence number of the latest write that has had its turn to be sent.
     last_turn: u64,
-    /// The writes that later ones must wait for, by number. Only the first may be sent.
+    /// The writes that still block later writes, by sequence number. Only the first entry may be sent.
     queue: BTreeMap<u64, Arc<Notify>>,
     /// The writes that have not ended, by path and number.
     unfinished: BTreeMap<(String, u64), Unfinished>,
@@ -67,8 +67,8 @@ impl Ticket {
         }
     }
 
-    /// Describes the earlier unfinished writes in this subtree: whether one is at this path, and how many are at its children.
-    /// Returns `None` if there are none, or if one is a create.
+    /// Summarizes the earlier unfinished writes in this subtree. Returns whether any of them targets this path, and how many
+    /// target its direct children. Returns `None` if there are no such writes, or if any of them is a create.
     pub(super) fn pending_changes(&self) -> Option<(bool, usize)> {
         let (writes, mut changes) = (self.order.0.lock(), None);
         for (path, write) in self.earlier_in_subtree(&writes) {

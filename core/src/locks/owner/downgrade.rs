@@ -26,7 +26,7 @@ pub(crate) struct Downgrade {
     context: Arc<Context>,
     directory: ZnodePath,
     identity: Arc<str>,
-    /// The session and the unique part of the name of the node that was created, or may have been.
+    /// The session and the unique name prefix of the read lock's node. Set while this attempt may have a node to clean up.
     created: Option<(Arc<Session>, String)>,
 }
 

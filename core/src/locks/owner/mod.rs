@@ -1,5 +1,5 @@
-//! The locks that known owners hold. An owner acquires again what it may share with itself, and gets an error where it would
-//! deadlock.
+//! Tracks which locks each owner holds, so that an owner can reenter a reentrant lock, and gets an error instead of deadlocking
+//! on itself.
 //!
 //! An owner is a number that the caller gives for a thread or a task. Its holds are recorded for each path of a client. Only a
 //! lock that is certainly held counts: a lost lock is queued for again.
@@ -30,8 +30,8 @@ pub(crate) struct Owners(WeakMap<(ZnodePath, u64), Entry>);
 /// The holds of one owner at one path.
 #[derive(Debug, Default)]
 pub(crate) struct Entry {
-    /// Locked while the owner acquires a lock that it may share with itself: a second attempt waits here for the first, and then
-    /// shares its result.
+    /// Serializes the owner's attempts on a reentrant lock. A second attempt waits here for the first, and then shares the lock
+    /// that the first has acquired.
     pub(crate) turn: Arc<AsyncMutex<()>>,
     held: Mutex<Vec<(Role, Weak<Hold>)>>,
 }
@@ -55,7 +55,7 @@ impl Owners {
     }
 }
 
-/// Notes the requester of a mutex that it has just been granted.
+/// Records which thread or task has just been granted the mutex at `path`.
 pub(crate) fn record_mutex(context: &Context, path: &ZnodePath, requester: Requester, holds: &[Arc<Hold>]) {
     holds.iter().for_each(|hold| hold.held_node().grant_to(requester.asking_owner()));
     if let Requester::Owning(owner) = requester {
@@ -63,8 +63,8 @@ pub(crate) fn record_mutex(context: &Context, path: &ZnodePath, requester: Reque
     }
 }
 
-/// Gives up the requester's own earlier node at `path`, if it believes that it lost that mutex in an outage and would now wait
-/// for itself (`held/lapse.rs`, step 4).
+/// Gives up the requester's earlier node at `path` if the requester believes that it lost this mutex in an outage, although it
+/// still holds it. Its new attempt would otherwise wait behind that node forever (`held/lapse.rs`, step 4).
 pub(crate) fn give_up_abandoned(context: &Context, path: &ZnodePath, requester: Requester) {
     match requester {
         Requester::Unknown => {}
@@ -80,10 +80,10 @@ pub(crate) fn give_up_abandoned(context: &Context, path: &ZnodePath, requester: 
     }
 }
 
-/// Checks that the requester of the lock at `path` would not wait for itself, if it cannot share the lock.
+/// Checks that the requester can queue for the lock at `path` without waiting behind a node that it holds itself.
 ///
 /// # Errors
-/// `WOULD_DEADLOCK` if it would.
+/// `WOULD_DEADLOCK` if the requester would wait for itself.
 pub(crate) fn check(
     context: &Context,
     path: &ZnodePath,
@@ -139,8 +139,8 @@ impl Entry {
         }
     }
 
-    /// Waits until the outcome of a lapse is known: the lease is renewed, or the owner's nodes are lost. Waiting instead of
-    /// giving them up means that a call that times out in an outage does not cost the owner its lock.
+    /// If the lease has lapsed, waits until it is renewed or the owner's nodes are lost. The nodes are not given up here, so a
+    /// nested acquire that times out during an outage does not cost the owner the lock that it already holds.
     pub(crate) async fn lapse_ended(&self) {
         for (_, hold) in self.holds() {
             let node = hold.held_node();

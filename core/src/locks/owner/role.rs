@@ -53,13 +53,13 @@ impl Role {
 /// The decision on a request of an owner, given the roles in which it holds the lock already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Verdict {
-    /// It queues like any other contender.
+    /// The owner queues like any other contender.
     Queue,
-    /// It shares the lock that it holds.
+    /// The owner gets another hold on the node that it already holds.
     Join,
-    /// It holds the write lock, and adds a read lock at the same position.
+    /// The owner holds the write lock, and adds a read lock at the same position.
     Downgrade,
-    /// It would wait for itself, for the reason in the text.
+    /// The owner would deadlock on itself. The text explains why.
     Refuse(&'static str),
 }
 

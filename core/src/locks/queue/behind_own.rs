@@ -34,8 +34,8 @@ impl Queued<'_> {
         let mut limit = WATCH_AFTER;
         loop {
             if let Ok(notice) = Box::pin(timeout(limit, &mut *receiver)).await {
-                // After a grant, the guard needs no immediate watch: the release has proved that nobody wrote a revocation to the
-                // node.
+                // Record the wait, which makes the guard watch its node at once, only if the notice is unclear. A grant needs no
+                // such watch, because the release has checked that no revoke request was written to this node.
                 if notice == Notice::Unclear {
                     self.watches.note_wait();
                 }
@@ -54,10 +54,12 @@ impl Queued<'_> {
     async fn wait_watched(&mut self, receiver: &mut GrantReceiver) -> Result<Notice, Interruption> {
         let ended = loop {
             let watched = tokio::select! {
-                // Poll the watch first, so that one that is already set is passed to the guard.
+                // Poll `watch_own` first, so that a watch that the server has already set is stored and later passed to the
+                // guard.
                 biased;
                 watched = Box::pin(self.watch_own()) => Ok(watched),
-                // Accept the notice without the watch, which a lost connection or thousands of other watches may delay.
+                // Don't make the notice wait until the watch is set, which can take long after a lost connection or behind
+                // thousands of other watches.
                 notice = &mut *receiver => Err(notice),
             };
             match watched {
@@ -74,14 +76,15 @@ impl Queued<'_> {
                 Ok(Err(ended)) => break ended,
             }
         };
-        // If the holder has claimed this attempt, it has deleted the node itself, and its notice will follow.
+        // The node or its session is gone. If the holder has taken over this attempt's work, it deletes the node on purpose, so
+        // wait for its notice instead of queueing again.
         match self.attempt.own_position().is_some_and(|position| position.is_claimed()) {
             true => Ok(receiver.await),
             false => Err(ended),
         }
     }
 
-    /// Watches the own node, over as many connections as it takes.
+    /// Sets a watch on the attempt's own node, and retries after each lost connection.
     async fn watch_own(&mut self) -> Result<(), Interruption> {
         let permit = self.session.watch_permit().await;
         loop {

@@ -10,7 +10,8 @@ use crate::context::Context;
 use crate::locks::wait_reason::WaitReason;
 use crate::session::REVOCATIONS;
 
-/// The number of characters that are kept of an identity: any program may write a node's data, and a thousand attempts may wait.
+/// Identities are truncated to this many characters to bound memory: any program can write large data to a node, and each of a
+/// thousand waiting attempts keeps an identity.
 const MAX_IDENTITY: usize = 60;
 
 /// The nearest predecessor of an attempt, as seen last. Can be read while the attempt runs.
@@ -32,7 +33,8 @@ struct Predecessor {
 }
 
 impl Blocker {
-    /// Notes the nearest predecessor by its node's name. Its identity stays if it is the same as before.
+    /// Records the nearest predecessor by its node's name. If the predecessor has not changed, the identity that is already known
+    /// is kept.
     pub(super) fn set(&self, node_name: &str, ahead: usize, is_holder: bool) {
         self.note_first(ahead);
         let sequence = ContenderName::parse(node_name).map_or(i32::MAX, |name| name.sequence);
@@ -73,7 +75,7 @@ impl Blocker {
 
     /// Notes the identity of the nearest predecessor.
     pub(super) fn set_identity(&self, identity: Arc<str>) {
-        // Keep an equal string, so that the attempts of one client go on sharing one allocation.
+        // Don't replace a name that is already equal, because other attempts of this client may share its allocation.
         if let Some(predecessor) = &mut *self.predecessor.lock()
             && predecessor.name != identity
         {
@@ -100,8 +102,8 @@ impl Blocker {
         self.describe(context, true)
     }
 
-    /// Returns why the attempt waits, for a lock that only orders the callers that wait for something else, like permits. Its
-    /// holder waits too, so it is reported as a contender in the queue.
+    /// Like [`reason`](Self::reason), but never says "held by". This is for a semaphore's internal mutex, whose holder is itself
+    /// only waiting for permits.
     pub(crate) fn queue_reason(&self, context: &Context) -> WaitReason {
         self.describe(context, false)
     }
@@ -133,7 +135,8 @@ pub(crate) fn identity(data: &[u8]) -> Option<Arc<str>> {
     if data.is_empty() || REVOCATIONS.contains(&data) {
         return None;
     }
-    // The longest character takes 4 bytes. One more than is shown, to see whether the text goes on.
+    // Decode only enough bytes for `MAX_IDENTITY + 1` characters of up to 4 bytes each. The extra character shows whether to
+    // append "...".
     let start = &data[..data.len().min(4 * (MAX_IDENTITY + 1))];
     let text = String::from_utf8_lossy(start);
     let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };

@@ -20,8 +20,9 @@ impl LockAttempt {
     pub(super) async fn enqueue(&mut self, session: &Arc<Session>) -> Result<(Created, State), Interruption> {
         let positions = self.own_positions(session);
         let lists = !positions.as_ref().is_some_and(|positions| positions.any_waits());
-        // Defer the create if the lock will soon return to this client. Don't defer at a semaphore's gate, where one transaction
-        // can serve all callers that are already queued.
+        // Defer the create if another attempt of this client will soon hold the lock, so that it can be sent with that attempt's
+        // release. Don't defer a semaphore's create, because the holder can grant permits in one transaction only to callers that
+        // are already queued.
         let is_deferred = !lists
             && self.work.is_none()
             && positions.as_ref().is_some_and(|positions| positions.returns_soon());
@@ -40,8 +41,8 @@ impl LockAttempt {
         Ok((own, state))
     }
 
-    /// Returns the positions of this client in the lock's directory. `None` if the attempt registers none: if it is not for a mutex, or
-    /// needs to know its place at once.
+    /// Returns the registry of this client's nodes in the lock's directory (`locks/succession.rs`). Returns `None` if this
+    /// attempt does not take part in succession, because it is not for a mutex or must learn its position at once.
     fn own_positions(&self, session: &Session) -> Option<Arc<OwnPositions>> {
         let is_mutex = !matches!(self.kind, Kind::Read | Kind::Write);
         let registers = is_mutex && !self.retry.is_never() && self.on_behind.is_none();
@@ -51,7 +52,8 @@ impl LockAttempt {
     /// Registers the position of the attempt's node. Returns a receiver if the node before it is this client's too.
     fn register(&mut self, positions: &Arc<OwnPositions>, own: &Created) -> Option<GrantReceiver> {
         let sequence = ContenderName::parse(name_of(&own.path))?.sequence;
-        // Don't register a node whose number is used up, because other nodes may have the same.
+        // Don't register the node if the directory's sequence numbers are exhausted, because other nodes may have the same
+        // number.
         if is_used_up(sequence) {
             return None;
         }
@@ -70,7 +72,8 @@ impl LockAttempt {
         receiver
     }
 
-    /// Returns the new node, and a list of the directory that contains it, if one came with it.
+    /// Creates the attempt's node. Also returns a listing that contains the node, if `lists` asked for one or the directory is
+    /// new.
     async fn create(
         &mut self,
         session: &Arc<Session>,
@@ -79,8 +82,8 @@ impl LockAttempt {
     ) -> Result<(Created, Option<View>), Interruption> {
         let identity = self.identity.clone();
         loop {
-            // Use a new uuid for each create, because one that was given up may still be applied
-            // (`session/orphans/late_creates.rs`).
+            // Use a new uuid for each create, because a server may still apply an earlier create that this attempt has given up
+            // on (`session/orphans/late_creates.rs`).
             let name_prefix = prefix(self.context.uuids().next(), self.scheme, self.kind);
             let Ok(link) = session.link().await else {
                 return Err(Interruption::Requeue);

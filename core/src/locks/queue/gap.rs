@@ -11,10 +11,10 @@ use crate::session::{Names, WatchEvent};
 /// The largest number of contenders in a gap. Each waiting attempt keeps their names.
 const MAX_OTHERS: usize = 24;
 
-/// The contenders that must be gone for the predecessor to be the only one ahead. It is empty if that is already so.
+/// The contenders that may still be ahead of the predecessor. Once they are all gone, the attempt is next in line.
 #[derive(Debug, Default)]
 pub(super) struct Gap {
-    /// The name of the client's node at the far end. `None` if the gap reaches to the head of the queue.
+    /// The name of this client's nearest earlier node, where the gap ends. `None` if the gap extends to the head of the queue.
     own: Option<Box<str>>,
     /// The names of the contenders between that node and the predecessor, the last one first.
     others: Vec<Box<str>>,
@@ -24,15 +24,16 @@ pub(super) struct Gap {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum GapStatus<'a> {
     Empty,
-    /// It is empty if the nodes with these names are gone.
+    /// The gap is empty if the nodes with these names are gone.
     EmptyWithout(&'a [Box<str>]),
     /// The directory must be listed.
     Unknown,
 }
 
 impl Gap {
-    /// Returns the gap between `own` and the nearest node ahead that is the same client's. `None` if the gap is too long, if its
-    /// names do not tell enough, or if the predecessor is that node.
+    /// Returns the gap between the predecessor of `own` and this client's nearest earlier node. Returns `None` if the gap is too
+    /// long, if a write lock ahead could be downgraded to a node that is not in the listing, or if the predecessor belongs to
+    /// this client.
     pub(super) fn ahead_of(own: &str, names: &Names) -> Option<Box<Gap>> {
         let mut ahead = names.derived(Order::new).contenders_ahead(names, own);
         let is_own = |name| are_of_one_client(own, name);
@@ -55,8 +56,8 @@ impl Gap {
         self.own.is_none() && self.others.is_empty()
     }
 
-    /// Returns what is known of the gap after this event of its last contender. `was_released` tells whether this client has held
-    /// and released the lock with the node of a given name.
+    /// Returns what is known about the gap after `event` fired for the contender just ahead of the predecessor. `was_released`
+    /// tells whether this client has held and released the lock with the node of a given name.
     pub(super) fn status(&self, event: WatchEvent, was_released: impl FnOnce(&str) -> bool) -> GapStatus<'_> {
         if !self.own.as_deref().is_none_or(was_released) {
             return GapStatus::Unknown;
@@ -65,8 +66,8 @@ impl Gap {
             ([], true) => GapStatus::Empty,
             ([], false) => GapStatus::Unknown,
             ([_gone, others @ ..], true) => GapStatus::EmptyWithout(others),
-            // A change may be the write with which another client's succession begins its delete
-            // (`session/group_commit/succession.rs`), so check that node too.
+            // The watched node reported a change, but it may be gone too, so check it with the rest. A client that passes the
+            // lock to its own successor writes to its node just before deleting it (`session/group_commit/succession.rs`).
             (others, false) => GapStatus::EmptyWithout(others),
         }
     }

@@ -1,27 +1,28 @@
 //! Queueing for a lock, and waiting for one's turn.
 //!
-//! 1. Send `create(EPHEMERAL_SEQUENTIAL)` of `<directory>/<prefix with a uuid>` and `getChildren(<directory>)` back to back.
-//!    The server answers a session's requests in order, so the list contains the new node: a free lock costs one round
-//!    trip. The uuid identifies the attempt even if the replies are lost. If this client has lost the lock before, and its node
-//!    may be deleted by now, send the delete of that node ahead (`session/orphans/lost_nodes.rs`). If another attempt of this client waits, so
-//!    will this one, and there will be time for the list later.
+//! 1. Send `create(EPHEMERAL_SEQUENTIAL)` of `<directory>/<prefix with a uuid>` and `getChildren(<directory>)` back to back. The
+//!    server answers a session's requests in order, so the list contains the new node: a free lock costs one round trip. The uuid
+//!    identifies the attempt even if the replies are lost. If this client has lost the lock before and the lost node is ready to
+//!    be deleted, send that delete first (`session/orphans/lost_nodes.rs`). If another attempt of this client is already waiting,
+//!    skip the listing for now, because this attempt must wait too.
 //! 2. If the directory is missing, group commit creates it in one transaction with the node, which is then first without a list. If
 //!    that fails with `NoNode`, create the directory and its parents, then repeat step 1.
 //! 3. If the connection is lost, send a quorum sync over the new one (`Link::quorum_sync`), then look for the uuid. If it is found, go on
 //!    with that node. If not, the node was never created and never will be: repeat step 1. If the session is lost, its nodes are
 //!    deleted by the server: repeat step 1 with a new session.
 //! 4. If no contender in the list has a smaller number, the lock is acquired. The token is the `czxid` of the own node.
-//! 5. Otherwise, if the node with the number before is this client's too, wait until its release tells that the lock is acquired
-//!    (`locks/succession.rs`). If that takes long, watch the own node meanwhile, unless many are ahead. If the node before goes in another
-//!    way, list the directory and go on at step 4. Behind another client's node, watch the nearest predecessor and, since there is time
-//!    now, the own node. If the predecessor waits too, and is not this client's node of a mutex, watch the contender ahead of it as well.
-//!    If an ACL hides the predecessor or the own node, watch the directory instead, and list it after each change.
+//! 5. Otherwise, wait for the *predecessor*, the nearest contender ahead. If it belongs to this client and has the preceding
+//!    sequence number, wait for its release to pass the lock on (`locks/succession.rs`). During a long wait, also watch the
+//!    attempt's own node, unless many contenders are ahead. If that predecessor ends without passing the lock on, list the
+//!    directory and go on at step 4. Behind any other predecessor, watch both the predecessor and the attempt's own node. If the
+//!    predecessor is itself waiting, and is not a mutex node of this client, also watch the contender ahead of it. If an ACL
+//!    hides the predecessor or the attempt's node, watch the directory instead, and list it after each change.
 //! 6. Wait for an event:
-//!    - The contender ahead of the predecessor is deleted. Most often the predecessor holds the lock now, so that its deletion will
-//!      be enough. A read of the few nodes that may still be ahead shows it (`gap.rs`). If it does not, list the directory and go on
-//!      at step 4. The time for this does not delay the grant.
-//!    - The predecessor is deleted. If it was the only contender ahead, or this client held the mutex by it, the lock
-//!      is acquired without another request. Otherwise list the directory and go on at step 4.
+//!    - The contender ahead of the predecessor is deleted. Usually the predecessor now holds the lock, so this attempt is next.
+//!      Confirm that by reading the few nodes that may still be ahead (`gap.rs`). If that is inconclusive, list the directory and
+//!      go on at step 4. These reads happen while the predecessor holds the lock, so they do not delay the grant.
+//!    - The predecessor is deleted. If it was the only contender ahead, or this client has just released it as the holder, the
+//!      lock is acquired without another request. Otherwise list the directory and go on at step 4.
 //!    - The own node is deleted, by another program. Repeat step 1.
 //!    - The connection is lost. Send a quorum sync, list the directory and go on at step 4. All attempts of a client share one quorum sync
 //!      and one list, and set their watches again a few at a time: there may be thousands, and the lease must be renewed
@@ -29,8 +30,8 @@
 //! 7. An attempt that ends at any point without the lock leaves the queue: its node is deleted, through lost connections and in
 //!    the background if need be, until it is known to be gone.
 //!
-//! A thousand attempts may wait at once, and a future has room for the largest state that it is ever in. So the steps before
-//! and after the wait, and those that are rare, are boxed while they run.
+//! A future is as large as its largest state, and a thousand attempts may be waiting at once. To keep them small, the rare steps
+//! and the steps before and after the wait are boxed.
 
 mod behind_own;
 mod blocker;
@@ -89,18 +90,19 @@ pub(crate) struct LockAttempt {
     blocker: Arc<Blocker>,
 }
 
-/// Called whenever others turn out to be ahead, with the number of those that wait too. If it fails, so does the attempt.
+/// A callback that runs whenever the attempt finds other contenders ahead of it. It receives the number of waiters ahead, not
+/// counting holders. If it returns an error, the attempt fails.
 type OnBehind = Box<dyn Fn(usize) -> Result<()> + Send + Sync>;
 
 /// The reason for leaving one session's queue without the lock.
 enum Interruption {
     /// The node or its session is gone. The attempt may queue again.
     Requeue,
-    /// Another try would fail in the same way.
+    /// The attempt fails with this error, because a retry would fail in the same way.
     Fatal(Error),
 }
 
-/// The content of a queue, as seen by one attempt.
+/// A listing of the lock's directory, as seen by one attempt.
 struct View {
     names: Names,
     /// Set if the names were listed for all attempts of the client, after a lost connection.
@@ -113,7 +115,8 @@ enum State {
     Listing,
     /// The connection was lost. All attempts of the client share the next listing.
     Reconnected,
-    /// The attempt is first, but must renew the lease and list again: the listing is shared, or the lease has run out.
+    /// The attempt seems to be first, but the lease has run out or the listing was shared and may be stale. It must confirm the
+    /// lease and list again.
     Confirming(Option<GrantReceiver>),
     /// The directory was listed, and the attempt must find its position (step 4).
     Listed(View, Option<GrantReceiver>),
@@ -127,7 +130,7 @@ enum State {
     Ended,
 }
 
-/// Returns the error of a queue whose numbers do not order its contenders.
+/// Returns the error for a queue whose sequence numbers no longer define an order.
 fn sequence_exhausted(directory: &ZnodePath, why: &str) -> Error {
     Error::new(ErrorCode::SequenceExhausted, format!("{}: {why}", directory.as_str()))
 }
@@ -183,8 +186,7 @@ impl LockAttempt {
         self
     }
 
-    /// Calls `on_behind` whenever others turn out to be ahead, with the number of those that wait for the lock too. If it fails, so
-    /// does the attempt.
+    /// Sets the [`OnBehind`] callback, which runs whenever the attempt finds other contenders ahead of it.
     pub(crate) fn on_behind(
         mut self,
         on_behind: impl Fn(usize) -> Result<()> + Send + Sync + 'static,
@@ -252,7 +254,8 @@ impl LockAttempt {
         }
     }
 
-    /// Lists the directory now, on a server that knows of all that this session sent over earlier connections.
+    /// Lists the directory. The listing reflects every request that this session has sent, including those on earlier
+    /// connections.
     async fn list(&self, session: &Arc<Session>) -> Result<Names, Interruption> {
         loop {
             let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;

@@ -114,8 +114,8 @@ pub(crate) enum Kind {
 }
 
 impl Kind {
-    /// Returns the digit behind the version of a name's uuid. It tells people and tools what a lock is for where the rest of the name
-    /// is the same. No library looks at it.
+    /// Returns the 14th hex digit of the uuid in a node's name. It tells people and tools what a lock is for when the names are
+    /// otherwise alike. No library's locking depends on it.
     const fn mark(self) -> u8 {
         match self {
             Kind::Mutex | Kind::Read => 0,
@@ -229,7 +229,8 @@ impl<'a> ContenderName<'a> {
         Some(ContenderName { name, sequence, suffix })
     }
 
-    /// Returns whether the name is that of a known lock recipe. Other nodes, such as queued messages, also end in a number.
+    /// Returns whether the name is that of a known lock recipe. A trailing sequence number is not enough, because other nodes,
+    /// such as queued messages, have one too.
     pub(crate) fn is_known(&self) -> bool {
         if self.name.starts_with("_c_") {
             return true;
@@ -254,7 +255,8 @@ impl<'a> ContenderName<'a> {
         }
     }
 
-    /// Returns whether the two are a write lock and the read lock to which its owner downgrades it: both have one position.
+    /// Returns whether one of the two contenders is a write lock and the other is the read lock that it was downgraded to. Such a
+    /// pair shares a sequence number.
     pub(crate) fn shares_position_with(&self, other: &ContenderName<'_>) -> bool {
         let follows = |read: &ContenderName<'_>, write: &ContenderName<'_>| {
             read.kind() == Kind::Read && write.may_be_downgraded()
@@ -284,7 +286,7 @@ impl<'a> ContenderName<'a> {
     /// Returns the version of the name's uuid, which is its 13th digit, and the digit behind it.
     fn version_and_mark(&self) -> [u8; 2] {
         let uuid = self.uuid().as_bytes();
-        // Dashes come before the 9th digit and the 13th.
+        // In a hyphenated uuid, two dashes precede the 13th digit, which moves it from index 12 to 14.
         let version = if uuid.get(8) == Some(&b'-') { 14 } else { 12 };
         uuid.get(version..).and_then(|rest| rest.first_chunk()).copied().unwrap_or_default()
     }
@@ -308,7 +310,7 @@ impl<'a> ContenderName<'a> {
         }
     }
 
-    /// Returns whether it excludes a contender of this kind that is behind it.
+    /// Returns whether this contender blocks a later contender of the given kind.
     pub(super) fn excludes(&self, kind: Kind) -> bool {
         kind != Kind::Read || self.kind() != Kind::Read
     }

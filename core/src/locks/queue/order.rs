@@ -10,7 +10,7 @@ use crate::session::Names;
 #[derive(Debug)]
 pub(crate) struct Order {
     entries: Vec<OrderEntry>,
-    /// The index of a name whose number shows that the numbers are used up.
+    /// If the directory's sequence numbers are exhausted, the index in the listing of a name that shows this.
     exhausted: Option<u32>,
     /// Some names are not those of a known recipe.
     has_unknown_names: bool,
@@ -24,7 +24,7 @@ struct OrderEntry {
     name: u32,
     /// The number of contenders up to and including this one that exclude readers.
     writers: u32,
-    /// The index in the order of the last of those contenders.
+    /// The index in `Order::entries` of the nearest contender, up to and including this one, that excludes readers.
     last_writer: u32,
 }
 
@@ -73,7 +73,7 @@ impl Order {
         let parsed = parsed.filter_map(|(name, index)| Some((ContenderName::parse(name)?, index)));
         let mut has_unknown_names = false;
         let parsed = parsed.inspect(|(name, _)| has_unknown_names |= !name.is_known());
-        // Equal numbers stay in the order of the listing.
+        // The index is part of the sort key, so that contenders with equal sequence numbers keep their order from the listing.
         let mut keys: Vec<_> =
             parsed.map(|(name, index)| (name.sequence, index, name.excludes(Kind::Read))).collect();
         keys.sort_unstable();
@@ -143,7 +143,7 @@ impl Order {
         self.exhausted.is_none() && !is_tied && self.ahead(equals.start, this.kind()).is_none()
     }
 
-    /// Returns how many contenders hold the lock and exclude one of this kind.
+    /// Returns how many of the lock's current holders block a contender of the given kind.
     pub(crate) fn holders(&self, names: &[String], kind: Kind) -> usize {
         let holders = self.entries.iter().take_while(|entry| self.is_holder(names, entry.name(names)));
         holders.filter(|entry| entry.contender(names).is_some_and(|it| it.excludes(kind))).count()
@@ -153,14 +153,16 @@ impl Order {
         self.entries[self.equals_of(name)].iter().any(|entry| entry.name(names) == name)
     }
 
-    /// Returns the range of the places whose number is that of `name`. It is empty if that is not the name of a contender.
+    /// Returns the range of `entries` with the same sequence number as `name`. The range is empty if `name` is not a contender's
+    /// name.
     fn equals_of(&self, name: &str) -> Range<usize> {
         let Some(sequence) = ContenderName::parse(name).map(|name| name.sequence) else { return 0..0 };
         let start = self.entries.partition_point(|entry| entry.sequence < sequence);
         start..start + self.entries[start..].partition_point(|entry| entry.sequence == sequence)
     }
 
-    /// Returns the nearest of the first `count` contenders that exclude one of this kind, and their number.
+    /// Among the first `count` contenders, finds those that block a contender of the given kind. Returns the last of them, and
+    /// how many there are.
     fn ahead(&self, count: usize, kind: Kind) -> Option<(&OrderEntry, usize)> {
         let last = self.entries[..count].last()?;
         match kind {

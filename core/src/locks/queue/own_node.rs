@@ -10,7 +10,7 @@ use crate::session::{Created, Fault, PendingCreate, Session};
 pub(super) struct OwnNode {
     pub(super) session: Arc<Session>,
     pub(super) state: NodeState,
-    /// Its position among the client's nodes, if it registers one. Dropped when the node is gone.
+    /// The node's position among this client's nodes, if the attempt takes part in succession. Dropped when the node is gone.
     pub(super) position: Option<Arc<OwnPosition>>,
 }
 
@@ -36,8 +36,8 @@ impl OwnNode {
         Some(name_prefix.clone())
     }
 
-    /// Waits for the answer to a create that is pending. Returns the node, and the number of directories that were created with it.
-    /// The wait can be dropped.
+    /// Waits for the answer to a create that is pending. Returns the node, and the number of directories that were created with
+    /// it. This method is cancel safe.
     pub(super) async fn answer(&mut self) -> Result<(Created, usize), Fault> {
         let NodeState::Pending { create, .. } = &mut self.state else { return Err(Fault::Unknown) };
         let outcome = create.answer().await;
@@ -50,7 +50,7 @@ impl OwnNode {
         outcome.map(|created| (created, made_levels))
     }
 
-    /// Deletes the node, if it exists, and returns when it is gone. The wait can be dropped and started again.
+    /// Deletes the node, if it exists, and returns when it is gone. It is safe to cancel this call and repeat it.
     pub(super) async fn delete(&mut self, directory: &ZnodePath) {
         if let NodeState::Pending { create, .. } = &mut self.state {
             let outcome = create.give_up().await;
@@ -58,7 +58,8 @@ impl OwnNode {
         }
         let outcome = match &self.state {
             NodeState::Created(node) => {
-                // Send the creates that were deferred until this attempt's turn, which will not come now (`locks/succession.rs`).
+                // Flush the deferred creates now. They were to be sent with this attempt's release, but the attempt is leaving
+                // without the lock (`locks/succession.rs`).
                 if let Some(link) = self.session.linked_now() {
                     link.flush_deferred_creates(&node.path);
                 }

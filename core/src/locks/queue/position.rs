@@ -12,7 +12,8 @@ pub(crate) enum Position {
         ahead: usize,
         /// `true` if the predecessor's deletion alone makes it first, so that the queue need not be read again.
         decisive: bool,
-        /// The contender ahead of the predecessor, if the predecessor's deletion is decisive once that one is gone.
+        /// The contender just ahead of the predecessor. Watching it shows early when only the predecessor is left. `None` for a
+        /// reader, and if the predecessor may be downgraded.
         second: Option<String>,
     },
     /// The contender is not in the list.
@@ -25,12 +26,12 @@ pub(crate) enum Position {
 /// same number, so there is no order.
 const MAX_SEQUENCE: i32 = i32::MAX;
 
-/// Returns whether this number of a contender shows that the numbers of its directory are used up.
+/// Returns whether this sequence number shows that the directory's counter has reached its maximum or overflowed.
 pub(super) fn is_used_up(sequence: i32) -> bool {
     sequence < 0 || sequence == MAX_SEQUENCE
 }
 
-/// Returns the position in a directory whose numbers are used up, as the contender named `last` shows.
+/// Returns the [`Position::Ambiguous`] for a directory whose sequence numbers are exhausted. `last` is the name that shows this.
 pub(super) fn used_up(last: &str) -> Position {
     Position::Ambiguous(format!(
         "the directory's sequence is used up at {last:?}; delete the directory while the lock is free"
@@ -43,7 +44,7 @@ mod tests {
     use super::super::order::Order;
     use super::*;
 
-    /// Returns the position without an order, by its definition.
+    /// A reference implementation that computes the position from its definition, without an `Order`.
     fn position_among(contenders: &[ContenderName<'_>], own: &str, kind: Kind) -> Position {
         let Some(this) = contenders.iter().find(|contender| contender.name == own) else {
             return Position::Missing;
@@ -85,7 +86,7 @@ mod tests {
         }
     }
 
-    /// Returns the position by both ways to find it.
+    /// Computes the position with `Order` and with the reference implementation, and asserts that they agree.
     fn position(names: &[String], own: &str, kind: Kind) -> Position {
         let contenders: Vec<_> = names.iter().filter_map(|name| ContenderName::parse(name)).collect();
         let position = Order::new(names).position(names, own, kind);

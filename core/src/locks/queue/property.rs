@@ -1,5 +1,5 @@
-//! The property of the names in a lock's directory, one in each line; see `parsers/`. Whatever they are, no two contenders that exclude
-//! each other come first.
+//! The property test for the names in a lock's directory; see `parsers/`. The input has one name per line. For any input, two
+//! contenders that exclude each other must never both be first.
 
 use std::collections::BTreeSet;
 

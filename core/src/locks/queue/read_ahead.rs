@@ -1,9 +1,10 @@
 //! Reads what a lock protects in the same round trip that acquires it.
 //!
-//! 1. The reads go out behind the create and its listing.
-//! 2. They count only if that listing shows the attempt alone in the queue. Every earlier holder had then finished before they were made.
+//! 1. The reads are pipelined after the create of the lock's node and the listing of its queue.
+//! 2. Their results are used only if that listing shows the attempt alone in the queue. That proves that every earlier holder had
+//!    finished before the reads ran.
 //!
-//! Only a link's single caller reads ahead. Concurrent callers gain more from sharing one listing.
+//! An attempt reads ahead only if no other caller is using the link. Concurrent callers gain more from sharing one listing.
 
 use std::sync::Arc;
 
@@ -19,7 +20,7 @@ type Found = (Result<Entry, Fault>, Result<Vec<String>, Fault>);
 pub(crate) struct ReadAhead {
     node: ZnodePath,
     directory: ZnodePath,
-    /// The name of the only contender, and what was found behind that listing.
+    /// The name of the only contender in the listing, and the results of the reads that followed the listing.
     found: Option<Box<(String, Found)>>,
 }
 

@@ -42,14 +42,14 @@ pub(crate) struct Watches {
 struct WatchedAhead {
     /// The path of the predecessor.
     path: Box<str>,
-    /// `None` if it was gone before it could be watched.
+    /// The watch on the predecessor. `None` if the node was gone before it could be watched, or the watch has fired.
     predecessor: Option<Watch>,
     second: Option<Second>,
 }
 
 /// The contender ahead of the predecessor.
 struct Second {
-    /// `None` if it was gone before it could be watched.
+    /// `None` if the node was gone before it could be watched.
     watch: Option<Watch>,
     gap: Option<Box<Gap>>,
 }
@@ -66,15 +66,15 @@ impl Watches {
     /// Watches the nodes ahead, and the own node, unless they are watched already. Returns the predecessor's identity, if it is
     /// new.
     ///
-    /// A missing predecessor is no fault: it is gone, or not yet there on a server that lags behind the one that listed it.
-    /// Then there is nothing to wait for.
+    /// A missing predecessor is not an error. It has been deleted, or this server lags behind the one that listed it. In both
+    /// cases [`event`](Self::event) returns `None`, and the attempt lists the queue again.
     pub(super) async fn watch(
         &mut self,
         link: &Link,
         own: &str,
         Ahead { predecessor, second, gap }: &mut Ahead,
     ) -> Result<Option<Arc<str>>, Fault> {
-        // Discard the watches of an earlier connection, whose end would look like an event.
+        // Discard the watches that were set on an earlier connection, because they would fire `LinkEnded` immediately.
         let own_watch = self.own.take().filter(|watch| !watch.has_ended());
         let (path, gap) = (predecessor.clone(), gap.take());
         let known = self.ahead.take().filter(|ahead| ahead.path == path);
@@ -114,8 +114,8 @@ impl Watches {
         Ok(identity)
     }
 
-    /// Watches the own node alone. If the caller stops waiting, the watch stays until the node is deleted: to remove it would take
-    /// another request.
+    /// Watches only the attempt's own node. If this call is cancelled, a background task keeps the watch until it fires, because
+    /// removing it would cost another request.
     pub(super) async fn watch_own(&mut self, link: &Arc<Link>, own: &str) -> Result<(), Fault> {
         let (link, own, (sender, answer)) = (link.clone(), own.to_owned(), oneshot::channel());
         spawn(async move {
@@ -167,8 +167,8 @@ impl Watches {
         if let Poll::Ready(event) = own.poll(cx) {
             return Poll::Ready(Some((WatchedNode::Own, event)));
         }
-        // Poll the second contender before the predecessor, so that the predecessor's deletion may grant the lock without a
-        // listing.
+        // Poll the contender ahead of the predecessor first. If both are gone, handling them in this order may grant the lock
+        // without another listing.
         let second = ahead.second.as_mut().map_or(Poll::Pending, |second| match &mut second.watch {
             Some(watch) => watch.poll(cx),
             None => Poll::Ready(WatchEvent::Deleted),
@@ -205,12 +205,13 @@ impl Watches {
         self.has_waited = true;
     }
 
-    /// Returns whether the attempt has waited. Then another client may have asked for the lock, even if no watch is left.
+    /// Returns whether the attempt has waited. If so, the guard must watch its node at once, because another client may have
+    /// written a revoke request to it.
     pub(crate) fn has_waited(&self) -> bool {
         self.has_waited
     }
 
-    /// Returns the watch of the own node, if it has not fired, which the guard goes on to use.
+    /// Returns the watch on the attempt's own node, unless it has fired, so that the guard can reuse it.
     pub(crate) fn into_own(self) -> Option<Watch> {
         self.own
     }

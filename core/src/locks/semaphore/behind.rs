@@ -1,4 +1,4 @@
-//! Decides whether a call that is behind others at the gate would have to wait for permits.
+//! Decides whether a call that is queued at the *gate*, the semaphore's internal mutex, would have to wait for permits.
 //!
 //! A try, or a call with `max_waiters`, must not fail only because the gate is taken: the callers ahead may get their permits at
 //! once. So it waits until one of these is certain:
@@ -20,7 +20,7 @@ use crate::op::OneAcquire;
 use crate::path::ZnodePath;
 use crate::session::{BatchedLink, Fault, Names, Refusal, WatchEvent};
 
-/// The callers at the gate, when it is certain that they have to wait for permits.
+/// The state of the semaphore at a moment when the call would certainly have to wait for permits.
 pub(super) struct Taken {
     /// The number of permits that are held.
     pub(super) held: usize,
@@ -40,13 +40,13 @@ pub(super) struct GateObserver {
 }
 
 impl GateObserver {
-    /// Returns when the try must wait for others, with the number of permits that are held. Does not return as long as that is not
-    /// certain.
+    /// Waits until it is certain that a `try_acquire` cannot get its permits without waiting. Returns the number of held permits.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the semaphore has another number of permits.
     pub(super) async fn until_taken(self) -> Result<usize> {
-        // After a lost connection, the gate's attempt lists the queue again, and sends another notification.
+        // If the connection is lost, loop and wait again. After reconnecting, the attempt on the gate lists its queue and
+        // notifies `others` again.
         loop {
             self.others.notified().await;
             let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());
@@ -56,12 +56,14 @@ impl GateObserver {
         }
     }
 
-    /// Returns when the call would have to wait behind too many others, with that error. `blocker` is its predecessor at the gate.
+    /// Waits until it is certain that the call's `max_waiters` is exceeded, and returns the error for that. `blocker` is the
+    /// call's predecessor at the gate.
     pub(super) async fn until_too_many(self, options: &OneAcquire, blocker: &Blocker) -> Error {
         loop {
             self.others.notified().await;
             let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());
-            // After a lost connection, the gate's attempt lists the queue again, and sends another notification.
+            // `None` means that no server answered, so wait again. After reconnecting, the attempt on the gate lists its queue
+            // and notifies `others` again.
             let waiters = match self.taken(link).await {
                 Ok(Some(taken)) => blocker.ahead_in(&taken.queue),
                 Ok(None) => continue,
@@ -73,7 +75,8 @@ impl GateObserver {
         }
     }
 
-    /// Returns when it is certain that the caller at the gate waits for permits. Returns `None` if no server answers.
+    /// Waits until too few permits are free for this call, or the gate's holder is itself waiting for permits. Returns `None` if
+    /// no server answers.
     async fn taken(&self, link: Option<Arc<BatchedLink>>) -> Result<Option<Taken>> {
         let Some(link) = link else { return Ok(None) };
         // Check the total first, because with a wrong total the permits may never seem to be taken.
@@ -97,14 +100,16 @@ impl GateObserver {
     }
 }
 
-/// Rewrites the gate node of a caller that waits although some permits are free, so that tries behind it stop waiting.
+/// Signals that the gate's holder is waiting for more permits than are free, by rewriting its node to raise the version. The
+/// `try_acquire` calls behind it see that and give up.
 pub(super) async fn mark(link: &BatchedLink, gate_node: &str, identity: &str) {
     if let Err(fault) = link.set(gate_node, identity.as_bytes()).await {
         tracing::debug!(gate_node, ?fault, "cannot mark the gate of a semaphore");
     }
 }
 
-/// Returns `true` if the caller that is first at the gate waits there for permits, and `false` when it is gone.
+/// Watches the node of the gate's holder. Returns `true` once the holder signals that it is waiting for permits, or `false` once
+/// its node is deleted.
 async fn waits(link: &BatchedLink, node: &str) -> Result<bool, Fault> {
     loop {
         match link.watch_entry(node).await {

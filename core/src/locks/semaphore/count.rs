@@ -23,7 +23,7 @@ const MAX_NAMED: usize = 5;
 /// The number of permits that is stored in a semaphore's directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stored {
-    /// The directory is empty. It has this version.
+    /// The directory has no data yet. `version` is its data version, for the conditional write that stores the total.
     Nothing {
         version: i32,
     },
@@ -45,7 +45,7 @@ impl Stored {
         }
     }
 
-    /// Reads the number of the semaphore at `path`.
+    /// Reads the total number of permits that is stored at `path`.
     pub(super) async fn read(link: &BatchedLink, path: &ZnodePath) -> Result<Stored, Fault> {
         Stored::from_response(link.get(path.as_str()).await)
     }
@@ -58,7 +58,8 @@ impl Stored {
         }
     }
 
-    /// Reads the number of the semaphore at `path`, to compare it, and watches it. There is no watch if it is unusable.
+    /// Reads and watches the total number of permits that is stored at `path`. No watch is set if the node is missing or
+    /// unreadable.
     pub(super) async fn watch(
         link: &BatchedLink,
         path: &ZnodePath,
@@ -70,10 +71,10 @@ impl Stored {
         }
     }
 
-    /// Compares the number with that of this client.
+    /// Checks that the stored total, if there is one, equals this client's `total`.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if there is another one.
+    /// `INVALID_ARGUMENT` if the totals differ.
     pub(super) fn check(self, path: &ZnodePath, total: usize) -> Result<()> {
         match self.difference(path, total) {
             Some(difference) => Err(Error::invalid_argument("permits", total, difference)),
@@ -93,17 +94,17 @@ impl Stored {
     }
 }
 
-/// Returns the name of the permits for messages.
+/// Describes the requested permits for error messages: `2 of 5 permits of /a`.
 pub(super) fn subject(path: &ZnodePath, total: usize, wanted: usize) -> String {
     format!("{wanted} of {total} permits of {}", path.as_str())
 }
 
-/// Returns the bytes of a stored number.
+/// Encodes the total number of permits as Curator's `SharedCount` does.
 pub(super) fn bytes(total: usize) -> [u8; 4] {
     i32::try_from(total).unwrap_or(i32::MAX).to_be_bytes()
 }
 
-/// Lists the children of a directory, in one request for all callers of this moment. A missing directory has none.
+/// Lists the children of a directory, sharing the request with concurrent callers. A missing directory has no children.
 pub(super) async fn children(link: &Arc<BatchedLink>, directory: &ZnodePath) -> Result<Names, Fault> {
     match link.children_grouped(directory).await {
         Err(Fault::Refused(Refusal::NoNode)) => Ok(Names::default()),
@@ -171,7 +172,7 @@ pub(super) async fn inspect(
     Ok(queue)
 }
 
-/// Returns the holder of a permit, whose node was read as that of a contender.
+/// Corrects the entry of a permit's node, which was read as if it were in a lock's queue: every such node is a holder.
 fn holder(contender: Contender) -> Contender {
     let library = match contender.library {
         Library::Zkcoord => Library::Zkcoord,

@@ -1,7 +1,8 @@
-//! The tries of one client on one semaphore.
+//! Coordinates the *tries*, or `try_acquire` calls, of one client on one semaphore.
 //!
-//! A service may make a thousand tries at once for a hundred permits. So only one try at a time goes to the gate, in order of
-//! arrival. If it finds too few free permits, the tries that were waiting for it fail too, unless they want fewer.
+//! A service may make a thousand tries at once for a hundred permits. So only one try at a time queues at the gate (the
+//! semaphore's internal mutex), in order of arrival. If it finds too few free permits, the tries that were waiting for it fail
+//! too, unless they want fewer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -27,34 +28,34 @@ impl PerClient for AllTries {
 #[derive(Debug, Default)]
 struct Tries {
     turn: Arc<Mutex<()>>,
-    /// The number of tries that have come so far.
+    /// The number of tries that have started so far.
     arrived: AtomicU64,
     /// The number of tries that got their permits.
     granted: AtomicU64,
-    /// The contender at the gate that blocks the try whose turn it is.
+    /// The predecessor, in the gate's queue, of the try that currently has its turn.
     blocker: parking_lot::Mutex<Arc<Blocker>>,
     full: watch::Sender<Full>,
 }
 
-/// The latest finding that too few permits are free.
+/// The result of the most recent try that found too few free permits.
 #[derive(Clone, Copy, Debug, Default)]
 struct Full {
-    /// The number of tries that had come before the permits were counted.
+    /// The number of tries that had started before the permits were counted. The result applies only to those tries.
     arrived: u64,
     wanted: usize,
     /// The number of permits that were held.
     held: usize,
 }
 
-/// The place of one try among those of its client.
+/// One try's place in the line of its client's tries.
 #[derive(Debug)]
 pub(super) struct TryTicket {
     tries: Arc<Tries>,
     /// The number of tries that came before.
     number: u64,
-    /// The number of tries that had got their permits when this one came.
+    /// The value of `Tries::granted` when this try started.
     granted: u64,
-    /// Set while the try has its turn: its lock, and the number of tries that had come by then.
+    /// Set while this try has its turn: the guard of `Tries::turn`, and the value of `Tries::arrived` when the turn began.
     turn: Option<(OwnedMutexGuard<()>, u64)>,
 }
 
@@ -92,15 +93,15 @@ impl TryTicket {
         self.turn = None;
     }
 
-    /// Tells the others that fewer than `wanted` permits are free.
+    /// Ends this try's turn, and tells the waiting tries that fewer than `wanted` permits are free.
     pub(super) fn end_full(&mut self, wanted: usize, held: usize) {
         if let Some((_turn, arrived)) = self.turn.take() {
             self.tries.full.send_replace(Full { arrived, wanted, held });
         }
     }
 
-    /// Returns whether the try is waiting for other tries rather than for a server: they have got permits meanwhile, or are known
-    /// to wait at the gate.
+    /// Returns whether this try is held up by contention rather than by a silent server. That is so if it is still waiting for
+    /// its turn, and earlier tries have been granted permits meanwhile or are queued behind another contender.
     pub(super) fn is_behind(&self) -> bool {
         let has_moved = self.tries.granted.load(Ordering::Acquire) > self.granted;
         self.turn.is_none() && (has_moved || self.tries.blocker.lock().is_known())

@@ -10,7 +10,7 @@ use crate::limits::rate_limiter::shared::Slot;
 use crate::stats::Recorder;
 use crate::util::time::Instant;
 
-/// The receiver of an answer.
+/// A call that is asking for permits, with the channel on which it receives its result.
 #[derive(Debug)]
 pub(crate) enum Caller {
     Trying(oneshot::Sender<Result<bool>>),
@@ -34,9 +34,11 @@ pub(crate) enum Recipient {
 /// The permits of a reservation.
 #[derive(Debug, Default)]
 pub(crate) struct Grant {
-    /// Where the node counts them, the latest first. Empty if they were granted without a server.
+    /// The slots in which the node counts the permits, latest first. Empty if the permits were granted while no server was
+    /// reachable.
     pub(super) slots: Vec<Slot>,
-    /// How often the servers had gone back in time before the grant.
+    /// The client's count of server rollbacks at the time of the grant. If the count has changed since, the slots are no longer
+    /// valid.
     pub(super) rollbacks: Option<u64>,
 }
 
@@ -79,7 +81,7 @@ impl Caller {
             Verdict::Refused => Ok(None),
             Verdict::Failed(error) => Err(error),
         };
-        // If the caller has just gone, its permits still count as used.
+        // Ignore a failed send. If the caller was cancelled just now, its permits still count as used.
         match self {
             Caller::Trying(answer) => drop(answer.send(outcome.map(|grant| grant.is_some()))),
             Caller::Waiting { answer, permits, since, budget, waits } => {

@@ -54,12 +54,13 @@ impl Driver {
         self.scheduler.lock().asking_since().is_some_and(|since| since.elapsed() >= time)
     }
 
-    /// Returns what to keep when this driver is dropped, if anything.
+    /// Returns the state that the client must remember after dropping this idle driver, or `None` if there is none.
     pub(super) fn idle_state(&self) -> Option<IdleState> {
         self.scheduler.lock().idle_state(Instant::now())
     }
 
-    /// Makes a handle's limit the one that this client offers, or with `is_fallback` the one that it uses if the node has none.
+    /// Sets the limit that this client offers to the node. If `is_fallback` is set, `limit` is used only when the node has no
+    /// limit yet.
     pub(crate) fn offer(&self, context: &Context, limit: Limit, is_fallback: bool) {
         if is_fallback {
             return self.scheduler.lock().set_fallback(limit);
@@ -70,7 +71,8 @@ impl Driver {
         }
     }
 
-    /// Fails the waiters, and returns their permits to the node. The result ends when that is done.
+    /// Fails all waiters, and starts returning their reserved permits to the node. The returned receiver completes when that is
+    /// done. Returns `None` if the driver's task is not running.
     pub(super) fn begin_close(&self) -> Option<oneshot::Receiver<()>> {
         let mut scheduler = self.scheduler.lock();
         let verdicts = scheduler.begin_close()?;
@@ -127,7 +129,7 @@ impl Driver {
         Ok(waits)
     }
 
-    /// Runs until no caller waits and nothing is to be reported.
+    /// The driver's task. Runs until no caller is waiting and nothing is left to report to the node.
     async fn run(self: Arc<Self>, context: Arc<Context>) {
         let mut pending = None;
         let mut closing = pin!(context.closing());
@@ -198,7 +200,7 @@ impl Driver {
         scheduler.decision(permits, allowed, now)
     }
 
-    /// Returns what to tell a caller that asked for `permits` and got them, or not.
+    /// Builds the [`Decision`] for a call that asked for `permits`. `allowed` tells whether they were granted.
     pub(crate) fn decision(&self, context: &Context, permits: u64, allowed: bool) -> Decision {
         let now = now(context);
         self.scheduler.lock().decision(permits, allowed, now)
@@ -210,10 +212,10 @@ impl Driver {
         self.scheduler.lock().retry_after(permits, now)
     }
 
-    /// Requests the state of the node. `limit` is assumed if it has none.
+    /// Starts a read of the node's state. If the node has no limit yet, the result assumes `limit`.
     pub(crate) fn read(&self, context: &Arc<Context>, limit: Limit) -> Result<Answer<Reservation>> {
-        // Send this client's offer with the read. Otherwise a program that peeks before each acquire would never replace a lapsed
-        // limit.
+        // Offer this client's limit with the read. Otherwise a program that peeks before each acquire would never replace a
+        // stored limit whose offer has lapsed (`shared/renewal.rs`).
         let own = self.scheduler.lock().offer().filter(|own| own.limit == limit);
         let offer = own.unwrap_or(Offer { limit, made: context.created() });
         let request = Request { is_offered: own.is_some(), ..Request::new(Command::Report, offer) };
@@ -236,7 +238,7 @@ impl Driver {
         self.scheduler.lock().note_without_server(permits);
     }
 
-    /// Returns used permits to the node, if they are not free again.
+    /// Returns up to `permits` used permits to the node, unless they have already left the window.
     pub(crate) async fn refund(
         &self,
         context: &Arc<Context>,
@@ -279,8 +281,8 @@ impl Driver {
         settled
     }
 
-    /// Sends a change, such as a reset or a refund, and lets the waiters profit from it. A request that is unsent at the deadline
-    /// is withdrawn.
+    /// Sends a change, such as a reset or a refund, and then checks whether the waiters can be served earlier. If the request has
+    /// not been sent by the deadline, it is withdrawn.
     async fn change(&self, context: &Arc<Context>, deadline: Deadline, request: Request) -> Result<()> {
         let answer = self.ledger.request(context, deadline, request, |caller| caller)?;
         let seen = answer.await.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered")))?;
@@ -288,7 +290,7 @@ impl Driver {
         Ok(())
     }
 
-    /// Takes in the state of the node after a change that may help the waiters.
+    /// Stores the node's state after a change that may have freed permits, and wakes the driver's task to serve the waiters.
     fn reconsider(&self, context: &Context, seen: Reservation) {
         self.take_in(seen);
         let now = now(context);
@@ -305,7 +307,7 @@ impl Driver {
         fail(verdicts);
     }
 
-    /// Runs `learn`, and logs a change of the limit.
+    /// Runs `learn` on the locked scheduler, and logs a message if that changed the limit in force.
     fn learn<T>(&self, learn: impl FnOnce(&mut Scheduler) -> T) -> T {
         let mut scheduler = self.scheduler.lock();
         let before = scheduler.limit();
@@ -328,7 +330,7 @@ impl Driver {
         fail(verdicts);
     }
 
-    /// Answers the callers. Not under the lock, because it runs code of the callers.
+    /// Sends each caller its verdict. Don't call this with the scheduler locked, because sending can run the caller's code.
     fn answer(&self, context: &Context, verdicts: impl IntoIterator<Item = (Caller, Verdict)>) {
         for (caller, verdict) in verdicts {
             caller.answer(verdict, |permits| self.retry_after(context, permits));

@@ -14,7 +14,7 @@ use crate::limits::rate_limiter::shared::{Limit, LimiterNode, Offer};
 use crate::path::ZnodePath;
 use crate::util::time::{BootInstant, Instant};
 
-/// Creating a limiter drops the idle ones only if the client has at least this many.
+/// Creating a driver also evicts the idle drivers, but only once the client knows at least this many limiters.
 const MIN_TIDIED: usize = 1024;
 
 /// The limiters of one client.
@@ -30,12 +30,13 @@ pub(crate) struct Drivers {
 struct Known {
     drivers: BTreeMap<ZnodePath, Arc<Driver>>,
     idle: BTreeMap<ZnodePath, IdleState>,
-    /// The number of limiters after the last tidying.
+    /// The number of limiters that were left after the last eviction.
     tidied: usize,
 }
 
 impl Known {
-    /// Drops the idle drivers without a handle, and forgets their limiters when no permit counts any more.
+    /// Replaces each idle driver that has no handle with its smaller [`IdleState`], and drops the states whose permits have all
+    /// left the window.
     fn tidy(&mut self) {
         let now = Instant::now();
         self.idle.retain(|_, state| state.until > now);
@@ -78,7 +79,8 @@ impl Drivers {
         if let Some(driver) = known.drivers.get(path) {
             return driver.clone();
         }
-        // Tidy here too, because `when_idle` runs only while the client writes, and peeks and refusals write nothing.
+        // Evict idle drivers here too. The `when_idle` hook runs only while the client writes, and peeks and refusals write
+        // nothing.
         if known.len() >= MIN_TIDIED.max(2 * known.tidied) {
             known.tidy();
         }

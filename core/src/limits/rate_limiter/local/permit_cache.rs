@@ -13,19 +13,19 @@ pub(super) struct PermitCache {
     unreported: Vec<Usage>,
     /// The used permits that were reported and may be refunded. Here `until` is the moment until which the node counts them.
     reported: VecDeque<Slot>,
-    /// The reports that the permits of reservations were used before their slots ended. They are kept apart from `unreported`, so
-    /// that no refund takes them.
+    /// Pending reports that permits granted by `reserve` were used before their slots ended. They are kept apart from
+    /// `unreported`, so that `refund` cannot return these permits.
     reserved_early: Vec<Usage>,
 }
 
 /// The maximum number of reported slots that are kept for refunds. A whole window fits, because older slots are merged.
 const MAX_REPORTED: usize = 256;
 
-/// The number of the latest slots of used permits that are not merged.
+/// How many of the newest entries in `reported` are never merged with their neighbours.
 const UNMERGED: usize = 16;
 
 impl PermitCache {
-    /// Returns a cache that knows these used permits: see [`used`](PermitCache::used).
+    /// Creates a cache from the refundable permits that [`used`](PermitCache::used) returned for an earlier cache.
     pub(super) fn with_used(used: Vec<Slot>) -> PermitCache {
         PermitCache { reported: used.into(), ..PermitCache::default() }
     }
@@ -67,7 +67,8 @@ impl PermitCache {
         self.slots.iter().map(|slot| slot.until).max()
     }
 
-    /// Takes `permits`, all or none, if they may certainly be used now. They count as used at the latest moment that may be now.
+    /// Takes `permits` from the cache, all or none, if their slots have certainly begun. The leader's time is known only as an
+    /// interval, so the use is recorded at its upper bound, `now.latest`.
     pub(super) fn take(&mut self, permits: u64, now: Moment) -> bool {
         let due = self.slots.iter().take_while(|slot| slot.from <= now.earliest && slot.due().is_none());
         if due.map(|slot| slot.permits).sum::<u64>() < permits {
@@ -112,7 +113,8 @@ impl PermitCache {
         }
     }
 
-    /// Drops the last slots that begin after `moment`, as long as the others cover the demands. They are reported as unused.
+    /// Drops the slots that the waiters' `demands` do not need, latest first, and marks them to be reported as unused. Slots that
+    /// begin at or before `moment` are kept.
     pub(super) fn discard_surplus(&mut self, demands: impl Iterator<Item = u64> + Clone, moment: i64) {
         while let Some(last) = self.slots.pop_back() {
             if last.from <= moment || self.covered(demands.clone()) != usize::MAX {
@@ -122,8 +124,12 @@ impl PermitCache {
         }
     }
 
-    /// Removes the slots that are void. Those that the node still counts, because a pause voided them, are reported as unused.
-    /// So are the places behind the end of its queue: callers ahead of them have given up, so asking again gives earlier ones.
+    /// Removes the slots that the node's new state has made obsolete:
+    ///
+    /// - Slots that are void in the node's epoch. If a pause voided them, the node still counts them, so they are reported as
+    ///   unused.
+    /// - Places beyond the end of the node's queue, which are also reported as unused. Callers ahead of them have given up, so a
+    ///   new request will get an earlier place.
     pub(super) fn compare_with(&mut self, node: &Reservations) {
         let is_paused = |slot: &&Slot| !slot.is_valid_in(node.epoch()) && slot.is_counted_in(node.epoch());
         self.unreported.extend(self.slots.iter().filter(is_paused).map(|&slot| Usage { slot, until: None }));
@@ -135,7 +141,8 @@ impl PermitCache {
         }
     }
 
-    /// Takes out the places that are to be claimed now. If there is one, those that are due a little later share its write.
+    /// Removes and returns the places in the queue that must now be exchanged for slots. If any place is due, the places that are
+    /// due soon are included, so that one write claims them all.
     pub(super) fn take_claims(&mut self, now: Moment, limit: &Limit) -> Vec<Slot> {
         let is_due_at = |slot: &Slot, moment| slot.due().is_some_and(|due| due <= moment);
         if !self.slots.iter().any(|slot| is_due_at(slot, now.latest)) {
@@ -168,8 +175,8 @@ impl PermitCache {
         changes.chain(self.take_reserved_early()).collect()
     }
 
-    /// Hands the `permits` that were just taken to a reservation, out of reach of refunds. Returns their slots as the node will count
-    /// them once it knows of their use.
+    /// Removes the `permits` that were just taken from the record of used permits, so that they belong to a `PermitReservation`
+    /// and `refund` cannot return them. Returns their slots as the node will count them after their use is reported.
     pub(super) fn detach(&mut self, permits: u64, now: Moment, limit: &Limit) -> Vec<Slot> {
         let counted = now.latest.saturating_add(micros(limit.slot_length()));
         let taken = self.take_used(permits);
@@ -202,13 +209,14 @@ impl PermitCache {
         let Some(index) = self.reported.len().checked_sub(UNMERGED + 2) else { return };
         let [first, next] = [index, index + 1].map(|index| self.reported[index]);
         if (first.epoch, limit.rounded(first.until)) == (next.epoch, limit.rounded(next.until)) {
-            // Merge them without a start, so that the burst window, which counts them at different moments, ignores their refund.
+            // Merge the two entries, and clear `start`. The burst window counts them at different times, so the merged entry
+            // cannot be refunded there. Without a `start`, that window ignores the refund.
             self.reported[index] = Slot { permits: first.permits + next.permits, start: 0, ..first };
             self.reported.remove(index + 1);
         }
     }
 
-    /// Returns the report that none of the permits here will be used.
+    /// Returns a report that marks every cached permit as unused. The cache itself is not changed.
     pub(super) fn as_unused(&self) -> Vec<Usage> {
         self.slots.iter().map(|slot| Usage { slot: *slot, until: None }).collect()
     }

@@ -4,11 +4,13 @@
 //! becomes free again only when this client writes the next time, and is lost if the client does not. So the estimate
 //! follows the demand:
 //!
-//! 1. A prefetched permit that was used raises it by one; a permit that a caller had to wait for, by a quarter.
-//! 2. A permit that was lost lowers it by two.
-//! 3. It has a fixed upper bound. Otherwise a client that prefetches more would get more, and its share would keep growing.
-//! 4. Permits that are free now can be used only within their slots. Of those prefetch at most half as many as callers asked
-//!    for within that time.
+//! 1. Each prefetched permit that is used raises the estimate by one. Each permit that a caller had to wait for raises it by a
+//!    quarter.
+//! 2. Each permit that expires unused lowers the estimate by two.
+//! 3. The estimate has a fixed upper bound. Otherwise a client that prefetches more would get more, and its share would keep
+//!    growing.
+//! 4. A permit that is free now expires after one slot length. So the client prefetches at most half as many free permits as its
+//!    callers recently asked for in one slot length.
 //! 5. A caller that asks many times within the length of a slot is in a loop, and will take the next permits that become free:
 //!    prefetch one for every eight that were asked for.
 //! 6. All of this decays with time.
@@ -20,7 +22,7 @@ use std::time::Duration;
 
 use crate::util::time::Instant;
 
-/// The number of permits asked for, within the length of a slot, for which one permit is prefetched.
+/// For callers in a loop, one permit is prefetched for every this many permits requested within one slot length (step 5).
 const ASKED_PER_PREFETCHED: f64 = 8.0;
 
 #[derive(Debug)]
@@ -75,18 +77,19 @@ impl Prefetch {
         self.estimate.sum = self.estimate.sum.clamp(-self.max, self.max);
     }
 
-    /// Returns whether the callers will take the next permits whenever they become free.
+    /// Returns whether the callers seem to be acquiring in a loop, so that they will use the next permits as soon as these are
+    /// free.
     pub(super) fn is_in_loop(&self, now: Instant) -> bool {
         self.is_back && self.estimate.at(now) > -self.max / 2.0
     }
 
-    /// Returns how many permits to prefetch that are free now, in slots of this length.
+    /// Returns how many of the currently free permits to prefetch, given that they expire after `slot_length`.
     pub(super) fn amount_now(&self, now: Instant, slot_length: Duration) -> u64 {
         let asked = self.asked.at(now) * slot_length.as_secs_f64() / self.asked.span;
         self.estimate.at(now).round().clamp(0.0, (asked / 2.0).ceil()) as u64
     }
 
-    /// Returns how many permits to prefetch that become free soon.
+    /// Returns how many permits to prefetch among those that are not free yet, but will be soon.
     pub(super) fn amount_later(&self, now: Instant) -> u64 {
         let for_loops = (self.asked.at(now) / ASKED_PER_PREFETCHED).min(self.max);
         (self.estimate.at(now) + for_loops).round().clamp(0.0, self.max) as u64

@@ -1,13 +1,14 @@
 //! The limit in force, and how it changes while clients run.
 //!
-//! 1. A client that asks for permits offers the limit that its program gave it. The offer of the client that was made last counts, by
-//!    the leader's clock: in a rolling deployment that is the new limit, whichever processes write next, and also after a rollback.
-//!    An offer lapses when no client has made it for a while (`renewal.rs`), and the next offer replaces it, however old its client is.
-//!    A client without a limit of its own offers nothing. Its fallback counts as the oldest possible offer.
-//! 2. An update changes some parts of the limit in force, which then holds for all clients. Offers are only remembered until an
-//!    update without values puts the offer that counts in force again.
-//! 3. A client that updates offers nothing, because its program may only be a tool. If there is no offer yet, the node records which
-//!    parts the update named, and the first offer supplies the others.
+//! 1. With each request for permits, a client *offers* the limit that its program configured. The offer of the most recently
+//!    created client wins, by the leader's clock. In a rolling deployment, or its rollback, that is the limit being deployed,
+//!    whichever process writes next. An offer lapses when no client has repeated it for a while (`renewal.rs`), and any client's
+//!    offer can then replace it. A client without a limit of its own offers nothing. Its fallback counts as the oldest possible
+//!    offer.
+//! 2. An update overrides some parts of the limit, for all clients. Offers are still recorded, but have no effect until an update
+//!    without values removes the override.
+//! 3. An update does not offer the client's own limit, because it may come from an administration tool. If the node has no offer
+//!    yet, it records which parts the update has set, and the first offer supplies the other parts.
 //! 4. A change begins another [`Epoch`]. Permits that were reserved for more than [`GRACE`] after it are void, and their clients ask
 //!    again, so that nobody waits for the time that an old limit has given them. A client learns of a change in time because it uses
 //!    no permit unless it has seen the node within [`KNOWN_FOR`].
@@ -28,11 +29,11 @@ pub(crate) const LONGEST_SLOT: Duration = Duration::from_secs(4);
 /// The time after a change of the limit in which clients may still use permits that they reserved under the old one.
 pub(crate) const GRACE: Duration = KNOWN_FOR.saturating_add(LONGEST_SLOT);
 
-/// The limit that a client brings.
+/// A limit that a client proposes to the node. The offer of the newest client wins (step 1).
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Offer {
     pub(crate) limit: Limit,
-    /// The time at which the client was made, or got this limit in place of another one.
+    /// When the client was created, or when it last switched to a different limit.
     pub(crate) made: BootInstant,
 }
 
@@ -52,14 +53,15 @@ impl Epoch {
         Epoch(millis.saturating_mul(1000).saturating_add(self.resets()))
     }
 
-    /// Returns the epoch after a reset, with the time of the last change `back` earlier.
+    /// Returns the epoch after a reset. The time of the last change is moved `back` microseconds earlier.
     pub(super) fn after_reset(self, back: i64) -> Epoch {
         let millis = self.0.saturating_sub(back).max(0) / 1000;
         Epoch((millis * 1000).saturating_add((self.resets() + 1) % 1000))
     }
 
-    /// Returns the epoch after a pause. It looks like a reset, so that all clients drop their permits, including those of releases that
-    /// know no pauses. The added millisecond tells newer clients that the node still counts them.
+    /// Returns the epoch after a pause. The reset count is incremented so that all clients drop their reserved permits, even
+    /// older releases that do not support pauses. The time also advances by a millisecond, which tells newer clients that this
+    /// was a pause and that the node still counts those permits.
     pub(super) fn after_pause(self) -> Epoch {
         self.after_pauses(1)
     }
@@ -91,7 +93,7 @@ pub(crate) struct Configuration {
     pub(crate) named: Option<Parts>,
     /// The limit of the newest offer, which is in force unless an update overrides it.
     pub(crate) offered: Limit,
-    /// The time at which the client with that offer was made.
+    /// When the client that proposed `offered` was created.
     pub(crate) made: i64,
     pub(crate) epoch: Epoch,
 }
@@ -107,7 +109,8 @@ impl Configuration {
         let before = before.unwrap_or_else(|| Configuration::new(limit, now));
         let offered = if made > before.made || before.named.is_some() { limit } else { before.offered };
         let in_force = match before.named {
-            // Fall back to the slowest limit. This fails only if a fraction of permits makes the period too long.
+            // Combine the updated parts with the offered limit. That fails only if a fractional number of permits makes the
+            // period too long, so fall back to the slowest valid limit.
             Some(parts) => before.in_force.only(parts).apply(limit).unwrap_or(Limit::SLOWEST),
             None if before.is_updated => before.in_force,
             None => offered,
@@ -120,10 +123,11 @@ impl Configuration {
         }
     }
 
-    /// Returns the configuration after an update, or `None` if nothing is left of it.
+    /// Returns the configuration after an update. Returns `None` if the update removes the override and no client has offered a
+    /// limit.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if the new parts and the others are no limit together.
+    /// `INVALID_ARGUMENT` if the new values and the unchanged ones do not form a valid limit.
     pub(super) fn after_update(
         before: Option<Self>,
         change: LimitChange,

@@ -9,17 +9,18 @@ use crate::ranges;
 
 pub(crate) const MAX_PERMITS: u64 = ranges::LIMITER_PERMITS.max;
 
-/// The number of slots of the usual length that a window consists of.
+/// By default, a slot's length is the window's length divided by this number.
 pub(crate) const SLOTS_PER_WINDOW: i64 = 50;
 
-/// The usual length of a slot of a limiter with a long window.
+/// The upper bound on the default length of a slot. It applies to limiters with long windows.
 const MAX_SLOT_LENGTH: Duration = Duration::from_secs(1);
 
-/// Permits are reserved at least this many microseconds ahead, however short the window is. Busy clients stay within it, so they
-/// need no second write to claim a place.
+/// Slots can be reserved at least this many microseconds ahead, however short the window is. The waits of busy clients stay below
+/// this, so they get slots directly and need no second write to claim a place.
 const MIN_REACH: i64 = 3_000_000;
 
-/// Spread permits that are at most this many microseconds apart share one slot, because timers are not more precise.
+/// When permits are spread evenly, those within this many microseconds share one slot, because timers are no more precise than
+/// that.
 const MAX_GRAIN: i64 = 5000;
 
 /// The largest factor by which the period is stretched to turn a fractional number of permits into a whole one.
@@ -29,7 +30,7 @@ const MAX_FACTOR: u32 = 1000;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) struct Limit {
     pub(crate) permits: u64,
-    /// In microseconds.
+    /// The period, in microseconds.
     pub(crate) per: i64,
     pub(crate) burst: u64,
     /// The period that was given, in microseconds. `per` is longer if the number of permits was a fraction.
@@ -58,7 +59,8 @@ impl Limit {
         Ok(Limit { given_per: self.given_per, ..Limit::new(permits, per)? })
     }
 
-    /// Returns this limit with another period for the number of permits that was given.
+    /// Returns this limit with a new period. If the old period was stretched for a fractional number of permits, the new one is
+    /// stretched by the same factor.
     fn with_per(self, per: Duration) -> Result<Limit> {
         let longer = per.as_micros() * self.per as u128 / self.given_per as u128;
         let longer = Duration::from_micros(longer.try_into().unwrap_or(u64::MAX));
@@ -70,7 +72,7 @@ impl Limit {
     /// as it is.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if there is none.
+    /// `INVALID_ARGUMENT` if `permits` is out of range, or no valid period makes it a whole number.
     pub(crate) fn whole(permits: f64, per: Duration) -> Result<(u64, Duration)> {
         let is_whole = |number: f64| (number - number.round()).abs() < 1e-6 && number.round() >= 1.0;
         let value = match permits.fract() == 0.0 {
@@ -105,12 +107,12 @@ impl Limit {
         Ok(Limit { burst, is_burst_given: true, ..self })
     }
 
-    /// Returns whether both grant the same permits, however they were given.
+    /// Returns whether both limits have the same effective permits, period and burst, even if they were specified differently.
     pub(crate) fn is_same(&self, other: &Limit) -> bool {
         (self.permits, self.per, self.burst) == (other.permits, other.per, other.burst)
     }
 
-    /// Returns the change that sets these parts as they were given to this limit.
+    /// Returns a change that sets only `parts`, to the values that were originally specified for this limit.
     pub(super) fn only(&self, parts: Parts) -> LimitChange {
         let permits = self.permits as f64 * self.given_per as f64 / self.per as f64;
         LimitChange {
@@ -120,7 +122,8 @@ impl Limit {
         }
     }
 
-    /// Returns the window of the limit itself, and for a smaller burst also the window that spreads the permits.
+    /// Returns the empty sliding windows that enforce this limit: the main window and, if `burst < permits`, a shorter burst
+    /// window.
     pub(crate) fn windows(&self) -> Vec<Window> {
         let of = |permits| Window::new(permits, self.length_of(permits));
         match self.burst < self.permits {
@@ -134,7 +137,7 @@ impl Limit {
         Duration::from_micros(self.per as u64)
     }
 
-    /// Returns the length of the window of the limit itself, in microseconds.
+    /// Returns the length of the main window, in microseconds.
     pub(crate) fn length(&self) -> i64 {
         self.length_of(self.max_permits())
     }
@@ -144,18 +147,18 @@ impl Limit {
         self.length_of(self.burst)
     }
 
-    /// Returns how far ahead permits are reserved, in microseconds: a little more than a window, because the node has room for the
-    /// permits of two. Later callers get a place in the queue.
+    /// Returns how far ahead slots can be reserved, in microseconds. That is a little more than one window, because the node
+    /// stores at most two windows' worth of permits. A caller that must wait longer gets a place in the queue instead of a slot.
     pub(crate) fn reach(&self) -> i64 {
         (self.shortest() + self.shortest() / 8).max(MIN_REACH)
     }
 
-    /// Returns the moment until which the node counts permits that may be used until `moment`.
+    /// Rounds `moment` up to the precision with which the main window stores times.
     pub(crate) fn rounded(&self, moment: i64) -> i64 {
         round_up(moment, self.length())
     }
 
-    /// Returns the number of permits in the window of the limit itself.
+    /// Returns how many permits the main window allows.
     pub(crate) fn max_permits(&self) -> u64 {
         self.permits.max(self.burst)
     }
@@ -169,25 +172,25 @@ impl Limit {
 
     /// Returns the microseconds that `permits` take up in the queue, when permits are spread evenly.
     pub(crate) fn pace(&self, permits: u64) -> i64 {
-        // Rounded down: the windows keep the limit, and rounding up would slow down a limiter of very many permits.
+        // Round down, because rounding up would slow down a limiter with a very high rate. The windows still enforce the limit.
         (self.per as u128 * permits as u128 / self.permits as u128) as i64
     }
 
-    /// Returns the number of permits that share a moment when permits are spread: one, unless there are many in a few
+    /// Returns how many permits share one slot when permits are spread evenly. That is 1 unless several become free within a few
     /// milliseconds.
     pub(crate) fn group(&self) -> u64 {
         let grain = MAX_GRAIN.min(self.length() / 200);
         (self.permits as u128 * grain as u128 / self.per as u128).max(1) as u64
     }
 
-    /// Returns the length of a slot while servers and threads keep up.
+    /// Returns the default length of a slot. A client asks for longer slots if it or its server is slow.
     pub(crate) fn slot_length(&self) -> Duration {
         Duration::from_micros((self.shortest() / SLOTS_PER_WINDOW) as u64).min(MAX_SLOT_LENGTH)
     }
 
     /// Returns the time in which `permits` become free at the long-run rate, in microseconds, rounded up.
     fn length_of(&self, permits: u64) -> i64 {
-        // At most 31 days x 1,000,000, which fits.
+        // The cast cannot overflow: the result is at most 31 days x 1,000,000.
         (self.per as u128 * permits as u128).div_ceil(self.permits as u128) as i64
     }
 
@@ -207,7 +210,7 @@ impl Limit {
     }
 }
 
-/// Some of the parts of a limit: permits, period and burst.
+/// A bit set of the parts of a limit: permits, period and burst.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Parts(pub(super) u8);
 
@@ -230,15 +233,14 @@ impl Parts {
 /// New values for some parts of a limit.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct LimitChange {
-    /// May have a fraction.
+    /// The number of permits per period, which may be fractional.
     permits: Option<f64>,
     per: Option<Duration>,
     burst: Option<u64>,
 }
 
 impl LimitChange {
-    /// # Errors
-    /// `INVALID_ARGUMENT` if no limit has these values, whatever its other parts are.
+    /// Fails with `INVALID_ARGUMENT` if the values would be invalid for any limit that the change is applied to.
     pub(crate) fn new(
         permits: Option<f64>,
         per: Option<Duration>,
@@ -275,7 +277,7 @@ impl LimitChange {
     }
 }
 
-/// The new values, for people.
+/// Lists the new values in human-readable form.
 impl fmt::Display for LimitChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let values = [
@@ -287,7 +289,8 @@ impl fmt::Display for LimitChange {
     }
 }
 
-/// The text in the node. It names the given period and the given burst only if they cannot be told from the rest.
+/// Formats the limit as it is stored in the node. `given_per` and `is_burst_given` are written only if the other values do not
+/// imply them.
 impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} permits per {} us", self.permits, self.per)?;

@@ -1,15 +1,16 @@
 //! The bytes of a limiter's node.
 //!
-//! Clients of b1cbc7e may share the node, and refuse every text that they would not write themselves. So four facts are stored in
-//! digits that mean nothing to them:
+//! Older clients (commit b1cbc7e) may share the node, and they reject any text that they would not write themselves. So no field
+//! can be added, and four facts are instead encoded in digits that those clients ignore:
 //!
-//! - `offered at N`, with a number from 1 to 7 after an update: there is no offer, and the number tells the parts that updates named.
-//!   They read an offer that is older than all others.
+//! - After an update, `offered at N` with N from 1 to 7 means that there is no offer yet. N is the bit set of the [`Parts`] that
+//!   updates have set. Older clients read it as a very old offer.
 //! - The last three digits of `changed at` count the resets and pauses ([`Epoch`]).
 //! - The last four digits of `written at` may tell the age of the offer (`renewal.rs`).
-//! - A window lists the latest permits, at most twice as many as it allows. The earlier ones matter again when the limit is raised or
-//!   later ones are returned. They count as one run with the latest of their moments, which comes first and is written as `M*0`: the
-//!   moment less their number. Rounding `M` up gives both. If `M` needs no rounding, the number is not known, and fills any window.
+//! - A window lists only its latest permits, at most twice as many as it allows. Earlier permits matter again if the limit is
+//!   raised or later permits are returned, so they are merged into one leading run, written as `M*0`. `M` is their latest moment
+//!   minus their count. Stored moments are rounded, so rounding `M` up recovers both the moment and the count. If `M` is already
+//!   round, the count is unknown and is assumed to fill the window.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -27,11 +28,11 @@ use crate::ledger::Model;
 use crate::session::Moment;
 use crate::util::time::{BootInstant, Instant};
 
-/// Version 1 has two layouts, because two releases wrote this number: see [`with_offer`]. The later one is written, under the same
-/// number, because clients of that release refuse every other text and may share the node.
+/// The node's format. Two releases wrote different layouts as version 1, and [`with_offer`] converts the earlier one. This client
+/// writes the later layout and keeps the number 1, because clients of that release may share the node and reject anything else.
 const FORMAT: Format = Format { name: "zkcoord rate limiter ", version: 1, spelling: Spelling::Digits };
 
-/// Follows the time of the last change while the limit of an update is in force.
+/// The suffix of the `changed at` field while a limit set by `update` is in force.
 const BY_UPDATE: &str = " by an update";
 
 /// The node of a rate limiter. It contains its limit, so that clients with different limits share it.
@@ -97,7 +98,7 @@ impl Model for LimiterNode {
     }
 }
 
-/// Returns the time from which on a node with these bytes counts no more, if they are those of a rate limiter that expires.
+/// Returns when a limiter's node with this data expires. Returns `None` if the data is not a rate limiter's, or never expires.
 pub(crate) fn expiry(data: &[u8]) -> Option<i64> {
     LimiterNode.expiry(&LimiterNode.read(data)?)
 }
@@ -144,7 +145,8 @@ fn head(reservations: &Reservations) -> Option<String> {
     ))
 }
 
-/// Returns the runs of a window as they are written.
+/// Returns the runs to store for `window`: its latest permits, preceded by one run that summarizes any earlier ones (see the
+/// module docs).
 fn listed(window: &Window, soon: i64) -> Vec<Run> {
     let (mut listed, mut room) = (Vec::new(), 2 * window.max());
     let mut earlier: Option<Run> = None;
@@ -160,8 +162,9 @@ fn listed(window: &Window, soon: i64) -> Vec<Run> {
     }
     if let Some(Run { moment, permits }) = earlier {
         let counted = moment - permits as i64;
-        // Encode the number only for a near run. A distant one may include used permits, so it is written as filling the window,
-        // which keeps it first and stops a change of the limit from voiding it.
+        // Store the count of the merged run only if the run ends by `soon`. A change of the limit voids later runs, but this run
+        // may include permits that were already used. So a later run is stored with an unknown count, which fills the window,
+        // keeps the run first, and protects it from being voided.
         let is_near = moment <= window.round_up(soon);
         let is_known = is_near && permits < MANY / 2 && counted > 0 && window.round_up(counted) == moment;
         listed.push(Run { moment: if is_known { counted } else { moment }, permits: 0 });

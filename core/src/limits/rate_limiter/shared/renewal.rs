@@ -9,11 +9,11 @@
 
 const SECOND: i64 = 1_000_000;
 
-/// The age at which a renewal is worth a write of its own, in seconds.
+/// Once the offer is this many seconds old, a client writes the node just to renew it.
 pub(super) const RENEW_AFTER: i64 = 5;
 
-/// The age at which an offer lapses, in seconds. A client whose callers only wait makes a request every ten seconds, and may have
-/// skipped a renewal just before.
+/// The age at which an offer lapses, in seconds. It must exceed the longest gap between renewals: a client whose callers are all
+/// waiting sends a request only every ten seconds, and renews only offers older than [`RENEW_AFTER`].
 pub(super) const LAPSE_AFTER: i64 = 20;
 
 const DIGITS: i64 = 10_000;
@@ -24,7 +24,8 @@ pub(super) fn age(written: i64, now: i64) -> i64 {
     stored_age(written) + (now / SECOND - written / SECOND).max(0)
 }
 
-/// Returns the time to store for a write at `now`, when the offer has this age. It is at most 13 ms early, and never late.
+/// Returns the timestamp to store for a write at `now`, with the offer's `age` encoded in its last digits. The timestamp is at
+/// most 13 ms before `now`, and never after it.
 pub(super) fn stamp(now: i64, age: i64) -> i64 {
     if age == 0 || now < DIGITS {
         return now - stored_age(now);

@@ -14,12 +14,13 @@ use crate::util::time::Instant;
 pub(crate) enum WaitLimit {
     Endless,
     Until(Instant),
-    /// Not at all.
+    /// The caller does not wait, as in `try_acquire`.
     None,
 }
 
 impl WaitLimit {
-    /// Returns whether permits that are free from `moment` on come too late. `instant` is `now` on this machine's clock.
+    /// Returns whether the caller will have stopped waiting before `moment`. `now` and `instant` are the current time on the
+    /// leader's clock and on this machine's.
     pub(crate) fn is_over_at(self, moment: i64, now: Moment, instant: Instant) -> bool {
         match self {
             WaitLimit::Endless => false,
@@ -36,7 +37,7 @@ pub(crate) fn micros(duration: Duration) -> i64 {
     i64::try_from(duration.as_micros()).unwrap_or(i64::MAX)
 }
 
-/// The permits that one waiter lacks.
+/// One waiter's request for permits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Demand {
     pub(crate) ticket: u64,
@@ -49,9 +50,10 @@ pub(crate) struct Demand {
 pub(crate) enum Command {
     /// Serves callers that ask for permits.
     Reserve,
-    /// Applies the usages. Its offer only renews the stored one, or replaces it if it has lapsed.
+    /// Reports used and unused permits without reserving any. The request's offer can renew the stored offer, but replaces it
+    /// only if it has lapsed.
     Report,
-    /// Changes the limit in force. A change without values ends earlier ones.
+    /// Overrides the limit in force. A change without values removes earlier overrides.
     Update(LimitChange),
     /// Forgets all permits.
     Reset,
@@ -71,9 +73,9 @@ pub(crate) struct Request {
     pub(crate) usages: Vec<Usage>,
     /// The places in the queue that are to become slots.
     pub(crate) claims: Vec<Slot>,
-    /// In the order in which the waiters are to be served.
+    /// The waiters' requests for permits, in the order in which they are to be served.
     pub(crate) demands: Vec<Demand>,
-    /// The number of permits that the demands may reserve for later than now.
+    /// The maximum number of permits that the demands may reserve in future slots.
     pub(crate) quota: u64,
     /// The number of permits to reserve for callers still to come, if they are free now.
     pub(crate) prefetch_now: u64,
@@ -81,9 +83,9 @@ pub(crate) struct Request {
     pub(crate) prefetch_later: u64,
     /// How far ahead `prefetch_later` reaches, in microseconds.
     pub(crate) horizon: i64,
-    /// Set if the callers are in a loop: the time at which permits were reserved for them last.
+    /// When this client last reserved permits, if its callers are acquiring in a loop (`local/prefetch.rs`). Otherwise `None`.
     pub(crate) in_loop_since: Option<Instant>,
-    /// The number of permits that the client has in advance.
+    /// The number of permits in the client's cache that no waiter needs.
     pub(crate) spare: u64,
     /// The length of the slots to reserve, in microseconds.
     pub(crate) slot_length: i64,
@@ -119,7 +121,7 @@ pub(crate) struct Reservation {
     pub(crate) slots: Vec<Slot>,
     /// The tickets of the demands that would be met too late, in ascending order.
     pub(crate) refused: Vec<u64>,
-    /// The state of the node after this.
+    /// The state of the node after the request was applied.
     pub(crate) reservations: Reservations,
     /// `true` if the node has no offer, so that `reservations` assumes the limit of the request.
     pub(crate) is_assumed: bool,

@@ -1,4 +1,4 @@
-//! The state of a limiter's node: until when the permits reserved last may be used, and the reservation of more.
+//! The state of a limiter's node, which lists the recently reserved permits, and the logic that applies a client's request to it.
 
 mod pause;
 
@@ -14,11 +14,12 @@ use crate::error::Result;
 use crate::session::Moment;
 use crate::util::time::{BootInstant, Instant};
 
-/// A client whose callers are in a loop reserves at least the permits of this time at once, in microseconds. So the node is written
-/// about 50 times a second, which leaves clients that are further away time for their writes.
+/// A client whose callers acquire in a loop reserves at least this many microseconds' worth of permits per write. The node is
+/// then written about 50 times a second, which leaves gaps for the writes of clients with higher latency.
 const SHORTEST_TURN: i64 = 20_000;
 
-/// Roughly how many microseconds ahead permits are reserved when all clients are in a loop. A shorter window replaces it.
+/// Roughly how many microseconds ahead permits are reserved when all clients acquire in a loop. If the window is shorter than
+/// this, the window's length is used instead.
 const AHEAD: i64 = 1_000_000;
 
 /// The state of the node. Moments are in microseconds since 1970 on the leader's clock.
@@ -26,7 +27,7 @@ const AHEAD: i64 = 1_000_000;
 pub(crate) struct Reservations {
     /// `None` in a node that no client has used.
     pub(crate) configuration: Option<Configuration>,
-    /// The first is the limit itself. A second one spreads the permits.
+    /// The main window, which enforces the limit, followed by the burst window if `burst < permits`.
     pub(crate) windows: Vec<Window>,
     /// The end of the queue: the earliest moment for the next permit while permits are spread. It is set when a caller first has
     /// to wait, and cleared after a window without waiters. The node stores nothing else about the places in the queue.
@@ -45,8 +46,8 @@ impl Reservations {
         self.configuration.map(|configuration| configuration.epoch).unwrap_or_default()
     }
 
-    /// Returns the moment from which `permits` may be used, `i64::MIN` if at any time. Reservations of other clients only make it
-    /// later.
+    /// Returns the earliest time at which `permits` may be used, or `i64::MIN` if they may be used at any time. Later
+    /// reservations by other clients can only postpone that time.
     pub(crate) fn free_from(&self, permits: u64) -> i64 {
         self.room_from(permits).max(self.paced_from.unwrap_or(i64::MIN))
     }
@@ -56,7 +57,7 @@ impl Reservations {
         self.windows.iter().filter_map(|window| window.free_from(permits)).max().unwrap_or(i64::MIN)
     }
 
-    /// Returns the moment from which callers may have used `permits`, one after the other.
+    /// Returns the earliest time at which the last of `permits` may be used, if callers take them one at a time.
     pub(crate) fn all_free_from(&self, permits: u64) -> i64 {
         let pace = self.limit().map_or(0, |limit| limit.pace(permits.saturating_sub(1)));
         self.free_from(permits).max(self.paced_from.map_or(i64::MIN, |next| next.saturating_add(pace)))
@@ -72,7 +73,7 @@ impl Reservations {
         }
     }
 
-    /// Returns the moment from which the limiter is as if it had never been used.
+    /// Returns the time at which all permits have left the windows, or `None` if the windows are empty.
     pub(crate) fn idle_from(&self) -> Option<i64> {
         self.windows.iter().map(Window::expiry).max().filter(|moment| *moment > 0)
     }
@@ -83,11 +84,11 @@ impl Reservations {
         self.windows.first().map_or(0, |window| window.reserved_after(now.latest.saturating_add(slot)))
     }
 
-    /// Applies a request. Returns its answer, and whether there is anything to write; otherwise the state stays as it is. `instant` and
-    /// `boot` are `now` on this machine's clocks.
+    /// Applies a request. Returns the result, and whether the node must be written. If it need not be, `self` is left unchanged.
+    /// `instant` and `boot` are the current time on this machine's clocks.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if an update gives no valid limit, or a pause finds none.
+    /// `INVALID_ARGUMENT` if an update would result in an invalid limit, or a pause is applied to a node without a limit.
     pub(crate) fn apply(
         &mut self,
         request: &Request,
@@ -120,7 +121,8 @@ impl Reservations {
             }
         };
         let renews = request.is_offered && next.has_offer(&request.offer);
-        // Write a renewal even without a reservation, so that a client that only waits or is refused keeps its offer.
+        // Write the node to renew an ageing offer even if no permits are reserved. Otherwise the offer of a client whose callers
+        // only wait, or are refused, would lapse.
         changed |= renews && age >= RENEW_AFTER;
         next.prune(now.earliest);
         changed |= next.apply_usages(&request.usages, now);
@@ -151,7 +153,8 @@ impl Reservations {
         self.written = renewal::stamp(self.written - back, renewal::age(self.written, self.written));
         if let Some(configuration) = &mut self.configuration {
             configuration.made = (configuration.made - back).max(0);
-            // Begin a new epoch, which voids the clients' slots, because they still have the old moments.
+            // Begin a new epoch to void the slots that clients have cached, because the times in those slots have not been
+            // shifted.
             configuration.epoch = configuration.epoch.after_reset(back);
         }
         true
@@ -175,7 +178,7 @@ impl Reservations {
         differs
     }
 
-    /// Takes a client's limit into account. Returns whether it takes the place of another offer.
+    /// Records the limit that a client offers. Returns whether it replaced a different stored offer.
     fn offer(&mut self, offer: &Offer, now: Moment, boot: BootInstant) -> bool {
         self.offer_at(offer.limit, now.earliest.saturating_sub(micros(offer.made.until(boot))).max(0), now)
     }
@@ -187,7 +190,8 @@ impl Reservations {
         before.is_some() && offered(self) != before
     }
 
-    /// Sets the configuration. Under another limit the used permits go on counting, and the queue begins again.
+    /// Sets the configuration. If the limit in force changes, the used permits are carried over to the new windows, and the queue
+    /// is cleared.
     fn configure(&mut self, configuration: Option<Configuration>, now: Moment) {
         let before = self.limit();
         self.configuration = configuration;
@@ -226,7 +230,8 @@ impl Reservations {
         self.windows = self.windows.iter().map(resized).collect();
     }
 
-    /// Forgets what does not matter from `moment` on.
+    /// Drops the permits that have left their window by `moment`, and stops spreading permits if there has been no queue for a
+    /// whole window.
     pub(crate) fn prune(&mut self, moment: i64) {
         for window in &mut self.windows {
             window.prune(moment);
@@ -253,11 +258,12 @@ impl Reservations {
             }
         }
         if let Some((end, limit)) = self.paced_from.zip(self.limit()).filter(|_| unused > 0) {
-            // Move the end of the queue forward by the returned permits. If nobody waits, make them usable at once.
+            // Shorten the queue by the time that the returned permits took up. If no caller is waiting, make them usable at once.
             let earlier = end.saturating_sub(limit.pace(unused));
             let has_places = earlier > room_from.max(now.latest.saturating_add(limit.reach()));
             let is_awaited = has_places || self.reserved_for_later(now) > 0;
-            // Allow a moment in the past. Clamping it to the present would let only one caller use the returned permits.
+            // Let `paced_from` lie in the past. If it were clamped to the present, only one caller could use the returned permits
+            // right away.
             self.paced_from = Some(if is_awaited { earlier } else { earlier.min(now.earliest) }.max(1));
         }
         changed || unused > 0
@@ -284,7 +290,8 @@ impl Reservations {
             push(&mut slots, self.reserve_slot(limit, place.permits, from, now, length));
         }
         for demand in &request.demands {
-            // Refuse a demand above the burst, which a change of the limit can cause. It could never be met.
+            // Refuse a demand that exceeds the burst, because it could never be met. This happens if the limit was lowered after
+            // the call began.
             let from = if demand.permits > limit.burst { i64::MAX } else { self.free_from(demand.permits) };
             if from == i64::MAX || demand.wait_limit.is_over_at(from, now, instant) {
                 refused.push(demand.ticket);
@@ -353,11 +360,12 @@ impl Reservations {
     }
 }
 
-/// Returns how many permits to reserve for callers in a loop: the client's share of those that became free since it reserved some last.
-/// So a client that rarely succeeds in writing, because it is far away, gets as many as the others.
+/// Returns how many permits to prefetch for callers that acquire in a loop: this client's share of the permits that became free
+/// since its last reservation. A high-latency client wins fewer writes, but this way it gets as many permits as the others.
 ///
-/// The number shrinks as the next free permit gets further `ahead`, in microseconds, so that other callers' waits stay bounded. A
-/// fixed cutoff would starve the same clients each time, because their turns come in a fixed order.
+/// `ahead` is the time until the next free permit, in microseconds. The share shrinks gradually as that time grows, so that other
+/// callers' waits stay bounded. A fixed cutoff would starve the same clients each time, because their turns come in a fixed
+/// order.
 fn turn(limit: &Limit, request: &Request, ahead: i64, instant: Instant) -> u64 {
     let Some(since) = request.in_loop_since else { return 0 };
     let share =
@@ -371,10 +379,10 @@ fn turn(limit: &Limit, request: &Request, ahead: i64, instant: Instant) -> u64 {
 /// Returns the moment until which the window with this index counts the permits of a slot.
 fn counted_until(slot: Slot, index: usize, window: &Window) -> i64 {
     match index {
-        // The window of the limit itself always counts the whole slot.
+        // The main window counts the permits until the end of their slot.
         0 => slot.until,
-        // The burst window counts only a slot of its own usual length. It may be as short as a round trip, so a long slot would
-        // fill it.
+        // For the burst window, cap the slot at the default length. That window can be as short as a round trip, so counting a
+        // lengthened slot in full would block it.
         _ => slot.until.min(slot.start.saturating_add(window.length() / SLOTS_PER_WINDOW)),
     }
 }

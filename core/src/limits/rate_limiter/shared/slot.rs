@@ -1,43 +1,44 @@
-//! The permits that the node gives to a client, and the client's report on them.
+//! Slots, which hold the permits that a client has reserved, and the client's reports on whether it used them.
 
 use std::time::Duration;
 
 use super::configuration::Epoch;
 
-/// The longest delay of an answer that slots allow for. A longer one is an outage.
+/// The longest round trip for which slots are lengthened. A slower response is treated as an outage.
 const MAX_DELAY: Duration = Duration::from_millis(250);
 
-/// The time that slots allow for timers and threads that run late, besides two round trips.
+/// The margin for late timers and threads. A slot lasts at least two round trips plus this margin.
 const TIMER_SLACK: Duration = Duration::from_millis(4);
 
 /// Permits that one client may use between two moments, in microseconds since 1970 on the leader's clock.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Slot {
-    /// The first moment at which they may be used.
+    /// The first moment at which the permits may be used.
     pub(crate) from: i64,
-    /// The moment from which the slot's length is measured: `from`, or later if the permits were free at once and the time was
-    /// uncertain.
+    /// The time from which the slot's length is measured. It equals `from` unless the permits were free immediately. Then it is
+    /// the upper bound of the leader's current time, which is known only as an interval.
     pub(crate) start: i64,
-    /// The last moment at which they may be used.
+    /// The last moment at which the permits may be used.
     pub(crate) until: i64,
     pub(crate) permits: u64,
     pub(crate) standing: Standing,
-    /// The epoch in which the node gave them.
+    /// The node's epoch when the permits were reserved.
     pub(crate) epoch: Epoch,
 }
 
-/// The way in which the node counts the permits of a slot.
+/// Whether the permits of a slot count against the limit, and what happens to them when the limit changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Standing {
-    /// They count, also after a change of the limit.
+    /// The permits count against the limit, and stay valid if the limit changes.
     #[default]
     Certain,
-    /// They count, but are so far ahead that a change of the limit makes them void.
+    /// The permits count against the limit, but lie so far in the future that a change of the limit voids them.
     Distant,
-    /// They do not count and may not be used. The slot is a place in the queue, which the client claims at the moment `due`.
+    /// The slot is only a place in the queue, so its permits are not counted and may not be used. At the time `due`, the client
+    /// exchanges it for a real slot.
     Place { due: i64 },
-    /// They were granted to a caller that settles them later. After a change of the limit they cannot be freed: a longer window may
-    /// count the permits of other callers at their moment.
+    /// The permits belong to a `PermitReservation` that is not settled yet. They cannot be returned after the limit has changed,
+    /// because the resized window may have other callers' permits under the same timestamp.
     Unsettled,
 }
 
@@ -72,17 +73,18 @@ impl Slot {
         }
     }
 
-    /// Returns whether a node in this epoch accepts a report on the slot. A pause voids all slots, but keeps counting the near ones.
+    /// Returns whether the node still counts this slot in `epoch`, and so accepts a usage report for it. After a pause no slot
+    /// may be used, but the node still counts the `Certain` and `Unsettled` ones.
     pub(crate) fn is_counted_in(&self, epoch: Epoch) -> bool {
         let is_near = matches!(self.standing, Standing::Certain | Standing::Unsettled);
         self.is_valid_in(epoch) || (is_near && epoch.continues(self.epoch))
     }
 }
 
-/// A client's report on permits of a slot.
+/// A client's report on whether, and when, it used the permits of a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Usage {
     pub(crate) slot: Slot,
-    /// The moment until which they need to be counted, or `None` if they were not used and will not be.
+    /// The moment until which the node must count the permits, or `None` if they were not used and will not be.
     pub(crate) until: Option<i64>,
 }

@@ -1,4 +1,4 @@
-//! A window: at most a number of permits in any period of one length.
+//! A sliding window, which allows at most `max` permits in any interval of a given length.
 
 use std::collections::VecDeque;
 
@@ -8,21 +8,21 @@ use crate::ranges;
 /// a few hundred runs at most.
 const PARTS: i64 = 200;
 
-/// Stands for a number of permits that is not known. It fills any window, also after refunds.
+/// A placeholder for an unknown number of permits. It is large enough to fill any window, even after refunds.
 pub(super) const MANY: u64 = 4 * ranges::LIMITER_PERMITS.max;
 
-/// The permits that count, each with the latest moment at which it may be used.
+/// The permits that count against the limit. Each is stored with its *moment*: the latest time at which it may be used.
 ///
-/// These are enough to keep the limit: a permit is reserved from the first moment on at which, of all reserved before, fewer than
-/// `max` may have been used within the last `length`. Suppose `max + 1` were used within one `length`, and take the one of them
-/// that was reserved last. It may not be used before (the `max`-th latest of all moments known then) + `length`. Of the other
-/// `max` permits at least one has a moment no later than that `max`-th, so at least `length` lies between these two. They cannot
-/// be in one window. This also holds if a moment is moved to an earlier one after which the permit will certainly not be used.
+/// Storing only these moments is enough to enforce the limit. A new permit becomes usable at `m + length` at the earliest, where
+/// `m` is the `max`-th latest moment of the permits reserved before it. Now take any `max + 1` used permits, and let P be the one
+/// that was reserved last. At least one of the other `max` permits has a moment no later than P's `m`, so it was used at least
+/// `length` before P. Hence no window contains all `max + 1`. The proof still holds if a moment is moved earlier, provided that
+/// the permit is not used after its new moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Window {
     max: u64,
     length: i64,
-    /// In ascending order.
+    /// The permits, grouped by moment, earliest first.
     runs: VecDeque<Run>,
     /// The number of permits in `runs`.
     permits: u64,
@@ -43,7 +43,8 @@ impl Window {
     /// Returns a copy with another size. Permits after `end` are dropped, and the rest are moved `back` microseconds earlier.
     pub(crate) fn resized(&self, max: u64, length: i64, end: i64, back: i64) -> Window {
         let mut resized = Window::new(max, length);
-        // Always keep the first run, because it may include earlier permits that were used (`node.rs`).
+        // Keep the first run even if it lies after `end`, because permits that were already used may have been merged into it
+        // (`node.rs`).
         let kept = self.runs.partition_point(|run| run.moment <= self.round_up(end)).max(1);
         for run in self.runs.iter().take(kept) {
             resized.add(run.permits, run.moment.min(end).saturating_sub(back).max(0));
@@ -77,7 +78,7 @@ impl Window {
         Some(i64::MAX)
     }
 
-    /// Returns the moment from which on none of the permits matters any more.
+    /// Returns the time at which the last permit leaves the window, or 0 if the window is empty.
     pub(crate) fn expiry(&self) -> i64 {
         self.runs.back().map_or(0, |run| run.moment.saturating_add(self.length))
     }
@@ -105,8 +106,8 @@ impl Window {
         self.permits += permits;
     }
 
-    /// Corrects the moment of permits that were counted until `moment`: they were not used after `earlier`, or not at all if it is
-    /// `None`. Returns whether that changes anything.
+    /// Moves `permits` from `moment` to the `earlier` time by which they were used, or removes them if `earlier` is `None`.
+    /// Returns whether the window changed.
     pub(crate) fn correct(&mut self, permits: u64, moment: i64, earlier: Option<i64>) -> bool {
         let moment = self.round_up(moment);
         let earlier = earlier.map(|earlier| self.round_up(earlier));
@@ -125,7 +126,8 @@ impl Window {
         true
     }
 
-    /// Removes the permits that are reserved for later than `moment`. A run that fills any window stays, because it may be a pause.
+    /// Removes the permits that are reserved for later than `moment`. A run of about [`MANY`] permits is kept, because it may
+    /// represent an earlier pause.
     pub(crate) fn cancel_after(&mut self, moment: i64) {
         let moment = self.round_up(moment);
         self.runs.retain(|run| run.moment <= moment || run.permits >= MANY / 2);
@@ -136,7 +138,7 @@ impl Window {
         round_up(moment, self.length)
     }
 
-    /// Removes the permits that do not matter from `moment` on.
+    /// Removes the permits that have left the window by `moment`.
     pub(crate) fn prune(&mut self, moment: i64) {
         while let Some(first) = self.runs.front()
             && first.moment.saturating_add(self.length) <= moment
@@ -147,7 +149,7 @@ impl Window {
     }
 }
 
-/// Returns the moment, rounded up to a multiple of a part of a window of this length.
+/// Rounds `moment` up to a multiple of `length / PARTS`, the precision of a window of this length.
 pub(super) fn round_up(moment: i64, length: i64) -> i64 {
     let part = (length / PARTS).max(1);
     moment.saturating_add(part - 1) / part * part

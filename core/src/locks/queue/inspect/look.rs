@@ -4,10 +4,10 @@ use super::{Contender, Queue};
 use crate::locks::queue::node_name::ContenderName;
 use crate::path::name_of;
 
-/// One look at a queue: the contenders of a listing that were still there when their nodes were read.
+/// One pass over a queue: the listed contenders that still existed when their nodes were read.
 pub(super) struct Look {
     pub(super) queue: Queue,
-    /// `false` if the listing does not tell the holders, because the numbers are used up.
+    /// `false` if the holders cannot be determined from the listing, because the sequence numbers are exhausted.
     is_ordered: bool,
     has_left: bool,
     /// `true` if a holder has left that may have been downgraded, so that an unlisted read lock may have its position.
@@ -15,14 +15,15 @@ pub(super) struct Look {
 }
 
 impl Look {
-    /// Begins a look at a queue whose contenders have not been read. `holders` has an entry for each.
+    /// Starts a pass over a queue whose nodes have not been read yet. `holders` tells for each listed contender whether it holds
+    /// the lock.
     pub(super) fn new(holders: &[bool], warnings: Vec<String>) -> Look {
         let is_ordered = holders.contains(&true);
         let queue = Queue { contenders: Vec::with_capacity(holders.len()), warnings };
         Look { queue, is_ordered, has_left: false, may_have_downgraded: false }
     }
 
-    /// Notes that a contender of the listing has left. Those ahead of it have been read.
+    /// Records that a listed contender's node is gone. Call it in queue order, after the contenders ahead have been added.
     pub(super) fn note_left(&mut self, contender: &Contender) {
         let name = ContenderName::parse(name_of(&contender.node));
         self.has_left = true;
@@ -30,7 +31,7 @@ impl Look {
             self.queue.contenders.is_empty() && name.is_some_and(|name| name.may_be_downgraded());
     }
 
-    /// Finds the holders again if contenders have left. Returns `false` if these cannot be told.
+    /// Recomputes the holders if contenders have left since the listing. Returns `false` if that takes a new listing.
     pub(super) fn finish(&mut self) -> bool {
         if !self.is_ordered || !self.has_left {
             return true;

@@ -1,7 +1,8 @@
 //! Children of a lock's directory that only look like contenders, such as the invoice `INV-0000000005`.
 //!
-//! A name that a known library gives is enough, even for a persistent node. Any other name that ends in a sequence number may belong
-//! to a home-made lock, which must still exclude this one. So its node is read, and counts if it is ephemeral or unreadable.
+//! A child that is named like a known library's node is always a contender, even if it is persistent. Any other name that ends in
+//! a sequence number may belong to a home-made lock, which zkcoord must respect too. So that node is read, and counts as a
+//! contender if it is ephemeral or unreadable.
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 
@@ -9,7 +10,7 @@ use super::{GROUP, MAX_IN_FLIGHT};
 use crate::locks::queue::node_name::ContenderName;
 use crate::session::{Fault, Link, Refusal};
 
-/// Returns whether only the node can tell if the child with this name is a contender.
+/// Returns whether the name ends in a sequence number but matches no known library, so that the node must be read to classify it.
 fn is_doubtful(name: &str) -> bool {
     ContenderName::parse(name).is_some_and(|name| !name.is_known())
 }

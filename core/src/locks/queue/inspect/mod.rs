@@ -3,10 +3,11 @@
 //! 1. `sync` and list the directory.
 //! 2. Order the contenders by number. Those that no contender ahead excludes are holders; the others wait.
 //! 3. Warn of mixes of libraries that do not exclude each other. docs/locks.md lists them.
-//! 4. Read every contender's node, of any number in one round trip up to [`MAX_IN_FLIGHT`]. If there are more, several nodes are
-//!    read by one request, which costs the server and the client far less.
-//! 5. If a holder has left since the listing, the next contenders hold the lock. List the directory again if these cannot be told,
-//!    because none of the listed contenders is left, or because the holder may have been downgraded (`look.rs`).
+//! 4. Read every contender's node. Up to [`MAX_IN_FLIGHT`] nodes are read with one request each, in a single round trip. In a
+//!    longer queue, each request reads several nodes, which costs the server and the client far less.
+//! 5. If a holder has left since the listing, the next contenders hold the lock. List the directory again if the new holders
+//!    cannot be determined, because none of the listed contenders is left, or because the holder may have been downgraded
+//!    (`look.rs`).
 //!
 //! To read all locks below a path takes one more round trip, for the list of their directories.
 //!
@@ -105,7 +106,7 @@ pub(crate) const GROUP: usize = 15;
 /// A listing with this many names is parsed on another thread, so that it does not delay heartbeats.
 const LONG: usize = 1_000;
 
-/// The most listings of a queue whose holders keep leaving. After that, the queue is returned without a holder.
+/// How many times a queue is listed if its holders keep leaving while it is read. After that, it is returned without a holder.
 const MAX_LOOKS: usize = 8;
 
 /// Reads the queue in `directory`. A missing directory is an empty queue.
@@ -185,7 +186,7 @@ async fn read_queues(link: &Link, directories: Vec<String>, group: usize) -> Res
     Ok(queues)
 }
 
-/// Looks at each of these queues once.
+/// Lists each of these directories once, and reads the nodes of its contenders.
 async fn look(link: &Link, directories: Vec<String>, group: usize) -> Result<Vec<Look>, Fault> {
     let listings = directories.into_iter().map(|directory| async move {
         let names = without_lookalikes(link, &directory, children(link, &directory).await?).await?;
@@ -235,7 +236,7 @@ async fn children(link: &Link, path: &str) -> Result<Vec<String>, Fault> {
     }
 }
 
-/// The part of a queue that the names of its nodes tell.
+/// What is known about a queue from its node names alone, before the nodes are read.
 struct QueueNames {
     directory: String,
     /// The names of the contenders, in the order of the queue.
@@ -274,7 +275,7 @@ impl QueueNames {
     }
 }
 
-/// Returns the advice for a directory with children that are no contenders. It may be the parent of locks.
+/// Returns the warning for a directory that has children but no contenders. The user may have passed the parent of several locks.
 fn no_queue(directory: &str, children: usize) -> String {
     let children = if children == 1 { "1 child".to_owned() } else { format!("{children} children") };
     format!(
@@ -324,7 +325,8 @@ fn holders(contenders: &[ContenderName<'_>]) -> Vec<bool> {
     holders
 }
 
-/// Returns whether `this` is the first of those with its number that exclude it.
+/// Returns whether `this` is not blocked by `excluding`, the conflicting contenders with the same sequence number. That is so
+/// only if each of them forms a downgrade pair with `this`.
 fn is_first<'a>(this: &ContenderName<'_>, excluding: impl Iterator<Item = &'a ContenderName<'a>>) -> bool {
     // Allow several read locks with the write lock's number, because the node of a cancelled downgrade may still exist.
     excluding.filter(|other| other.name != this.name).all(|twin| twin.shares_position_with(this))
@@ -359,7 +361,7 @@ mod tests {
         let mut holding = 0;
         for _ in 0..20_000 {
             let count = random(6);
-            // The last number is rare, because no queue with it has a holder.
+            // Pick the maximum sequence number rarely, because a queue that contains it has no holder.
             let number = |random: &mut dyn FnMut(usize) -> usize| numbers[random(25) / 8];
             let mut names: Vec<String> = (0..count)
                 .map(|_| format!("{}{}", kinds[random(kinds.len())], number(&mut random)))

@@ -14,7 +14,8 @@ pub(crate) struct Summary {
     pub(crate) waiters: usize,
 }
 
-/// The ends of the names of two of Curator's recipes, up to the number. They look like those of ZooKeeper's own recipes.
+/// The text before the sequence number in the nodes of Curator's semaphore and leader latch. `ContenderName` cannot tell these
+/// from the names of ZooKeeper's own recipes, which also end in a dash.
 const LEASE: &str = "-lease-";
 const LATCH: &str = "-latch-";
 

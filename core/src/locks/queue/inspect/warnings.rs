@@ -12,7 +12,8 @@ pub(super) fn warnings(contenders: &[ContenderName<'_>], other_children: usize) 
     let has =
         |suffixes: &[KindSuffix]| contenders.iter().any(|contender| suffixes.contains(&contender.suffix));
     let (plain, kazoo_names, rw_names) = (has(&[KindSuffix::Lock]), has(KAZOO), has(CURATOR_RW));
-    // zkcoord waits for every known node name. Other libraries ignore some.
+    // Check which library created each node, not just its suffix. zkcoord waits for every known name, so only the other libraries
+    // can overlook a contender.
     let by = |library, suffixes: &[KindSuffix]| {
         contenders
             .iter()

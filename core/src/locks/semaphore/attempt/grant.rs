@@ -1,4 +1,4 @@
-//! Steps 2, 3 and 5 of [acquiring permits](super), at the gate.
+//! Counts and creates permits while the attempt holds the gate: steps 2, 3 and 5 of [acquiring permits](super).
 
 use std::sync::Arc;
 
@@ -17,15 +17,15 @@ use crate::session::{BatchedLink, Fault, NodeMode, Refusal, TrackedNode, Watch, 
 /// The outcome of counting the permits once.
 pub(super) enum Round {
     Granted(Guard),
-    /// Too few are free.
+    /// Too few permits are free. The watch fires when the set of held permits changes.
     Full(Watch),
-    /// It is not known how many are free.
+    /// The result was inconclusive, so the permits must be counted again.
     Again,
     /// The gate or the session is lost.
     GateLost,
 }
 
-/// The reason why a round has no outcome.
+/// Why counting or creating the permits failed.
 enum Failure {
     Fault(Fault),
     Fatal(Error),
@@ -48,7 +48,8 @@ impl PermitAttempt {
     pub(super) async fn take_permits(&mut self) -> Result<Round> {
         let held_node = self.gate.as_ref().and_then(|gate| gate.holds().first());
         let Some(gate) = held_node.map(|hold| hold.held_node().clone()) else { return Ok(Round::GateLost) };
-        // Confirm the session first. The gate is provisional and needs no lease, but the permits do.
+        // Renew the lease first if it has run out. The gate can be held without a valid lease, but permits must not be granted
+        // without one.
         let Ok(()) = gate.session().confirm().await else { return Ok(Round::GateLost) };
         let Ok(link) = gate.session().settled_link().await else { return Ok(Round::GateLost) };
         match self.count_and_take(&gate, &link).await {
@@ -99,8 +100,9 @@ impl PermitAttempt {
         }
     }
 
-    /// Returns the stored total and the number of held permits, if acquiring the gate has already shown them. It does so only
-    /// once. The number is `None` if the directory of leases is missing.
+    /// Returns the stored total and the number of held permits, if the requests that acquired the gate have already revealed
+    /// them. The result is consumed, so a second call returns `None`. The inner `None` means that the `leases` directory is
+    /// missing.
     fn counted_on_entry(&mut self, gate: &HeldNode) -> Option<(Stored, Option<usize>)> {
         if std::mem::take(&mut self.gate_attempt.made_levels) >= GATE_LEVELS.into() {
             return Some((Stored::Nothing { version: 0 }, None));
@@ -113,7 +115,8 @@ impl PermitAttempt {
         Some((Stored::from_response(entry).ok()?, held))
     }
 
-    /// Watches the number of permits, unless that is done or there is none, and compares it with that of this client.
+    /// Sets a watch on the stored total, and checks the total against this client's. Does nothing for a try, if the watch is
+    /// already set, or if the stored data is unusable.
     async fn watch_number(&mut self, link: &BatchedLink, stored: Stored) -> Result<(), Failure> {
         if self.retry.is_never() || stored == Stored::Unusable {
             return Ok(());
@@ -182,7 +185,8 @@ impl PermitAttempt {
                 }
                 Ok(Round::Again)
             }
-            // Retry, because the refusal may concern another caller's permits.
+            // Retry instead of failing. The transaction also served other callers, and one of their writes may have caused the
+            // refusal.
             Some(_) if !is_alone => Ok(Round::Again),
             _ => Err(fault.fault.into()),
         }

@@ -3,8 +3,8 @@
 //! 1. Acquire the gate, a mutex at `<path>/locks` (`queue/`). Only its holder counts and acquires permits. The tries of one client
 //!    go there one at a time (`tries.rs`), and wait for callers that are only passing through (`behind.rs`).
 //! 2. Delete the permits that this client has lost. List `<path>/leases` and watch it, and read the number of permits
-//!    (`count.rs`). Every child is a permit that is held. The answers of this link's server are new enough: it has shown the gate
-//!    to be free, and earlier callers created their permits before they left the gate. A new link begins with a quorum sync
+//!    (`count.rs`). Every child is a permit that is held. No sync is needed: this link's server has shown the gate to be free,
+//!    and earlier callers created their permits before they left the gate. A new link begins with a quorum sync
 //!    (`Session::settled_link`). If the gate was free, step 1 may already have shown enough free permits: it has read both nodes
 //!    (`queue/read_ahead.rs`), or has created the semaphore.
 //! 3. If enough are free, create as many nodes `<path>/leases/_c_<uuid>-lease-` as wanted in one `multi`, which also checks that
@@ -12,12 +12,13 @@
 //!    callers at the gate are of the same client, and there are permits for them too, the `multi` creates theirs, and deletes their
 //!    nodes at the gate. Release the gate in the background.
 //! 4. If too few are free, wait for a change of the list or of the number of permits, then go on at step 2. The gate stays held,
-//!    so no other caller overtakes; a caller whose number is no longer that of the semaphore must not stay there. No permit is
-//!    held while waiting for more. A caller that leaves permits unused meanwhile marks its gate's node, for tries.
+//!    so no other caller overtakes. If the stored total changes and no longer matches the caller's, the caller fails and leaves
+//!    the gate. No permit is held while waiting for more. A caller that waits although some permits are free marks its node at
+//!    the gate, so that the tries behind it give up.
 //! 5. If the connection is lost, send a quorum sync over the new one, then look for the uuid. If it is found, the permits are acquired;
 //!    if not, they were not created and never will be: go on at step 2. If the session or the gate's node is gone, go on at step 1.
-//! 6. An attempt that gives up finds out whether its `multi` was applied. It releases its own permits, the others get theirs, and the
-//!    gate is released.
+//! 6. An attempt that gives up finds out whether its `multi` was applied. If so, it releases its own permits, and hands the other
+//!    callers in the `multi` their permits. Then it releases the gate.
 
 mod grant;
 mod transaction;
@@ -43,7 +44,7 @@ use crate::session::{Search, TrackedNode, Watch};
 use grant::Round;
 use transaction::{PermitRequest, Transaction, settle};
 
-/// The directories above a node at the gate that belong to the semaphore: `<path>/locks` and `<path>`.
+/// The number of directory levels that a new semaphore needs for its gate: `<path>` and `<path>/locks`.
 const GATE_LEVELS: u8 = 2;
 
 /// One attempt to acquire permits. Dropping it leaves the queue, in the background.
@@ -58,7 +59,7 @@ pub(super) struct PermitAttempt {
     gate_attempt: LockAttempt,
     /// Notified when other callers are ahead at the gate.
     others: Arc<Notify>,
-    /// The place of a try among those of this client.
+    /// For a `try_acquire`, its place in the line of this client's tries (`tries.rs`).
     ticket: Option<Box<TryTicket>>,
     gate: Option<Guard>,
     /// `true` once the attempt has rewritten its gate node, to show that it waits for permits (`behind.rs`).
@@ -67,9 +68,9 @@ pub(super) struct PermitAttempt {
     was_full: bool,
     /// `false` if the server refused to store the number of permits.
     may_store: bool,
-    /// The number of permits that were held when they were counted last, since the gate was acquired.
+    /// The number of held permits at the latest count. Reset whenever the attempt queues for the gate.
     counted: Option<usize>,
-    /// The watch of the number of permits, while the attempt waits for permits.
+    /// The watch on the semaphore's stored total, while the attempt waits for permits.
     number: Option<Watch>,
     /// The transaction that has created permits, or may have.
     transaction: Option<Transaction>,
@@ -97,7 +98,8 @@ impl Attempt for PermitAttempt {
                     self.options.iter().for_each(|options| options.report(1));
                     self.await_change(watch).await;
                 }
-                // Drop the transaction, which makes the attempts that it has claimed list the queue.
+                // Drop the failed transaction. That wakes the other attempts whose permits it included, and they list the gate's
+                // queue again.
                 Round::Again => self.transaction = None,
                 Round::GateLost => self.leave_in_background(),
             }
@@ -136,7 +138,8 @@ impl Attempt for PermitAttempt {
     }
 
     fn explanation(&self) -> Option<Explanation> {
-        // Explain only if the server has responded. Otherwise its silence is the reason.
+        // Ask the server who holds the permits only if it has responded to this attempt before. Otherwise the timeout is reported
+        // as caused by the server.
         let is_known = self.counted.is_some() || self.gate_attempt.blocker().is_known();
         let queued =
             (self.counted.is_none()).then(|| self.gate_attempt.blocker().queue_reason(&self.context));
@@ -166,7 +169,8 @@ impl PermitAttempt {
     ) -> PermitAttempt {
         let (gate_path, leases, others) = (path.join("locks"), path.join("leases"), Arc::new(Notify::new()));
         let request = Arc::new(PermitRequest { total, wanted, identity, granted: Mutex::default() });
-        // Let even a try wait at the gate, because the callers ahead may leave it at once (`behind.rs`).
+        // Queue for the gate even in a `try_acquire`, because the callers ahead may get their permits and release the gate right
+        // away (`behind.rs`).
         let mut gate_attempt =
             LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
         gate_attempt.identity = request.identity.clone();
@@ -226,7 +230,8 @@ impl PermitAttempt {
             },
             Retry::Never => Box::pin(self.try_gate()).await?,
         };
-        // The gate needs no lease, because the transaction of step 3 checks its node at the server.
+        // Mark the gate as provisional, so that it is not lost when the lease ends. That is safe because the transaction that
+        // creates the permits checks the gate's node at the server (step 3).
         self.gate.iter().for_each(|gate| gate.set_provisional(true));
         Ok(self.gate.is_some())
     }
@@ -248,7 +253,7 @@ impl PermitAttempt {
         Ok(None)
     }
 
-    /// Waits for the gate, unless too many callers wait for permits there.
+    /// Acquires the gate, or fails once more than `max_waiters` callers ahead are known to be waiting for permits.
     async fn queue_unless_long(&mut self, options: &OneAcquire) -> Result<Option<Guard>> {
         let (behind, blocker) = (self.behind(), self.gate_attempt.blocker().clone());
         tokio::select! {
@@ -270,7 +275,7 @@ impl PermitAttempt {
         }
     }
 
-    /// Tells the other tries of this client that too few permits are free, because so many are held.
+    /// Tells this client's other tries that too few permits are free. `held` is the number of held permits.
     fn report_full(&mut self, held: usize) {
         self.ticket.iter_mut().for_each(|ticket| ticket.end_full(self.request.wanted, held));
     }

@@ -1,4 +1,5 @@
-//! The transaction that creates permits: those of the attempt that holds the gate, and of the next attempts of its client there.
+//! The transaction that creates permits for the gate's holder, and for the same client's attempts that are queued right behind
+//! it.
 
 use std::sync::{Arc, Weak};
 
@@ -17,13 +18,14 @@ use crate::session::{Fault, TrackedNode};
 pub(super) struct PermitRequest {
     pub(super) total: usize,
     pub(super) wanted: usize,
-    /// The data of their nodes.
+    /// The identity to store in the permits' nodes.
     pub(super) identity: Arc<str>,
-    /// Set when they are granted.
+    /// The guard of the permits, set when the gate's holder has created them on this attempt's behalf.
     pub(super) granted: Mutex<Option<Guard>>,
 }
 
-/// A transaction that creates permits, until its outcome is known. If it is dropped, the other attempts list the queue.
+/// A transaction that creates permits, kept until its outcome is known. Dropping it wakes the other attempts that it includes,
+/// which then list the gate's queue.
 #[derive(Debug)]
 pub(super) struct Transaction {
     /// Weak, so that a transaction with an unknown outcome does not keep a dropped client open.
@@ -77,8 +79,8 @@ impl Transaction {
         waiters.filter_map(|waiter| Some((waiter, waiter.work.as_ref()?.downcast_ref()?)))
     }
 
-    /// Shares out the permits, whose nodes exist. Returns those of the holder of the gate. Returns `None` if the client was dropped:
-    /// then its session ends, and the nodes with it.
+    /// Distributes the created nodes among the attempts in this transaction, and returns the guard for the gate's holder. Returns
+    /// `None` if the client has been dropped, in which case the nodes disappear with its session.
     pub(super) fn grant(self, nodes: impl IntoIterator<Item = String>) -> Option<Guard> {
         let context = self.context.upgrade()?;
         let mut nodes = nodes.into_iter();
@@ -100,14 +102,15 @@ impl Transaction {
     }
 }
 
-/// Finds out whether the permits were created, and shares them out. Returns `None` if there are none. The wait can be dropped and
-/// started again.
+/// Finds out whether a transaction with an unknown outcome created its permits, and if so distributes them. Returns the guard for
+/// the gate's holder, or `None` if it got no permits. It is safe to cancel this call and repeat it.
 pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Option<Guard>, Fault> {
     let Some(Transaction { leases, gate, name_prefix, wanted, .. }) = transaction else { return Ok(None) };
     let names = gate.session().find(leases, name_prefix).await?;
     let nodes: Vec<_> = names.iter().map(|name| leases.child(name)).collect();
     if nodes.is_empty() {
-        // If a server creates them late after all, the session deletes them (`session/orphans/late_creates.rs`).
+        // Treat the transaction as not applied. If a server applies it late, the session deletes its nodes
+        // (`session/orphans/late_creates.rs`).
         *transaction = None;
         return Ok(None);
     }

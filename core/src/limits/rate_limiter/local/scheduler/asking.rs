@@ -1,4 +1,4 @@
-//! The next request to the server, on behalf of the waiters and of callers still to come.
+//! Builds the scheduler's next request, which reserves permits for the current waiters and prefetches permits for future callers.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ const MAX_DEMANDS: usize = 4096;
 /// retry asks for a longer slot.
 const MAX_TRIES: u32 = 4;
 
-/// The time after which a client whose callers wait reads the node again, to learn of another limit.
+/// While callers are waiting, the client reads the node again at this interval, to notice a change of the limit.
 const READ_AGAIN: Duration = Duration::from_secs(10);
 
 /// How long before a slot begins the client reads the node again. Together with [`KNOWN_STATE_VALIDITY`], this must stay below
@@ -39,7 +39,8 @@ impl Scheduler {
             false => Vec::new(),
         };
         if covered == 0 && !demands.is_empty() {
-            // Return the cached permits, which are too few for the first waiter, so that the node can include them in its slot.
+            // Give the cached permits back. They are too few for the first waiter, and once they are free, this request can
+            // reserve them again as part of one slot that is large enough.
             self.permit_cache.discard_all();
         }
         let held = self.permit_cache.permits();
@@ -59,7 +60,8 @@ impl Scheduler {
             true => (self.prefetch_now(now.instant), self.prefetch.amount_later(now.instant)),
             false => (0, 0),
         };
-        // Only waiting callers count as a loop, because a try would miss a permit that becomes free later.
+        // Treat the callers as a loop only if one of them is willing to wait. `try_acquire` cannot use a permit that becomes free
+        // later.
         let is_in_loop = demands.iter().any(|demand| demand.wait_limit != WaitLimit::None)
             && self.prefetch.is_in_loop(now.instant);
         Some(Request {
@@ -80,7 +82,8 @@ impl Scheduler {
         })
     }
 
-    /// Gives up the permits of callers that have gone. Returns whether unused permits are worth a request of their own.
+    /// Discards the reserved permits that no waiter needs any more. Returns whether to send a request just to give unused permits
+    /// back.
     fn return_surplus(&mut self, now: Now) -> bool {
         // Fall back to the last known time of the leader, so that callers that give up during an outage are handled too.
         let leader = now.leader.or(self.clock.map(|(leader, _)| leader));
@@ -104,7 +107,8 @@ impl Scheduler {
         covered == 0 || is_free || fits
     }
 
-    /// Returns the demands of the waiters that have no permits reserved. Refuses the tries that have had [`MAX_TRIES`] requests.
+    /// Returns the demands of the waiters that have no permits reserved. Refuses the non-waiting calls that have already caused
+    /// [`MAX_TRIES`] requests.
     fn demands(&mut self, covered: usize, verdicts: &mut Vec<(Caller, Verdict)>) -> Vec<Demand> {
         let first = self.waiters.get(covered).map_or(u64::MAX, |first| first.ticket);
         let is_tried = |waiter: &Waiter| waiter.wait_limit == WaitLimit::None && waiter.tries >= MAX_TRIES;
@@ -117,7 +121,8 @@ impl Scheduler {
         waiters.map(demand).collect()
     }
 
-    /// Returns whether more permits than the `spare` ones should be reserved for callers still to come, and can be.
+    /// Returns whether to send a request to prefetch permits: the `spare` permits in the cache are running low, and the node has
+    /// more.
     pub(super) fn needs_prefetch(&self, now: Now, spare: u64) -> bool {
         let known = now
             .leader

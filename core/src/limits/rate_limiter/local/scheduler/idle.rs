@@ -1,4 +1,4 @@
-//! The state that a client keeps of an idle limiter, for as long as its permits count.
+//! The state that a client remembers about an idle limiter, until its permits have left the window.
 
 use std::time::Duration;
 
@@ -15,12 +15,12 @@ pub(in crate::limits::rate_limiter) struct IdleState {
     has_offered: bool,
     /// The permits that may be refunded.
     used: Vec<Slot>,
-    /// The time from which on no permit counts.
+    /// When the last permit leaves the window. This state can then be dropped.
     pub(in crate::limits::rate_limiter) until: Instant,
 }
 
 impl Scheduler {
-    /// Returns what to keep when this scheduler is dropped at `instant`, if anything.
+    /// Returns the state to remember if this scheduler is dropped at `instant`, or `None` if later calls would not need any.
     pub(in crate::limits::rate_limiter) fn idle_state(&self, instant: Instant) -> Option<IdleState> {
         let (offer, has_offered, used) = (self.offer, self.has_offered, self.permit_cache.used());
         if !has_offered && used.is_empty() {

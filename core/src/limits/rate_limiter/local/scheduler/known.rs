@@ -12,7 +12,8 @@ use crate::session::Moment;
 use crate::util::time::Instant;
 
 impl Scheduler {
-    /// Takes in the state of the node as it was at `decided`.
+    /// Stores the state that the node had at the time `decided`. Drops the cached permits that it voids, and fails the waiters
+    /// that ask for more than its burst.
     pub(in crate::limits::rate_limiter) fn learn(
         &mut self,
         reservations: Reservations,
@@ -42,7 +43,8 @@ impl Scheduler {
         self.last_known = None;
     }
 
-    /// Drops the reserved permits if the servers have gone back in time: they may hand the same ones to other clients.
+    /// Drops the reserved permits if the servers have rolled back to an earlier state, because other clients may then reserve the
+    /// same permits.
     pub(in crate::limits::rate_limiter) fn note_rollbacks(&mut self, rollbacks: u64) {
         if self.rollbacks.replace(rollbacks).is_some_and(|before| before != rollbacks) {
             (self.permit_cache, self.last_known) = (PermitCache::default(), None);
@@ -91,7 +93,8 @@ impl Scheduler {
         self.permit_cache.put_back_used(usages);
     }
 
-    /// Lets the waiters ask again if the first of them would get its permits now.
+    /// Discards the reserved slots if a new request would serve the first waiter immediately, as after a reset or a refund. The
+    /// next step then sends that request.
     pub(in crate::limits::rate_limiter) fn reconsider(&mut self, now: Now) {
         let known = now.leader.zip(self.last_known.as_ref()).zip(self.waiters.front());
         let asks = known.is_some_and(|((leader, (reservations, _)), first)| {
@@ -104,8 +107,8 @@ impl Scheduler {
         }
     }
 
-    /// Returns whether `permits` would be granted now. Returns `None` if only the node can tell; `is_current` means that it was
-    /// just read.
+    /// Returns whether `permits` would be granted now, or `None` if the node must be read first. Set `is_current` if it has just
+    /// been read.
     pub(in crate::limits::rate_limiter) fn peek(
         &self,
         permits: u64,
@@ -125,7 +128,7 @@ impl Scheduler {
         (is_current || !is_free).then_some(is_free)
     }
 
-    /// Returns what to tell a caller that asked for `permits` and got them, or not.
+    /// Builds the [`Decision`] for a call that asked for `permits`. `allowed` tells whether they were granted.
     pub(in crate::limits::rate_limiter) fn decision(
         &self,
         permits: u64,
@@ -142,7 +145,8 @@ impl Scheduler {
         let free = if self.waiters.is_empty() { known.free_at(leader.earliest) } else { 0 };
         let (most, retry_after) = match allowed {
             true => (self.limit.burst, Duration::ZERO),
-            // Keep the numbers consistent with the refusal, although permits may have become free since.
+            // Report fewer remaining permits than were requested, and a nonzero `retry_after`. Permits may have become free since
+            // the refusal, but the numbers must not contradict it.
             false => (
                 self.limit.burst.min(permits - 1),
                 after(known.free_from(permits.saturating_sub(held))).max(MIN_RETRY),
@@ -154,7 +158,8 @@ impl Scheduler {
             per: self.limit.per(),
             remaining: (held + free).min(most),
             retry_after,
-            // Report at least `retry_after`, because the windows do not include the places at the end of the queue.
+            // Report at least `retry_after`. `idle_from` can be earlier, because it ignores queued callers that have a place but
+            // no slot yet.
             reset_after: known.idle_from().map_or(Duration::ZERO, after).max(retry_after),
             degraded: false,
         }

@@ -1,12 +1,13 @@
-//! The waiters of one limiter in this client, and what to do for them next. Knows no server and no clock.
+//! Keeps this client's waiters for one limiter, and decides what to do for them next. The scheduler does no I/O and reads no
+//! clock: the driver passes in the time and sends the requests.
 //!
-//! One step, each time that something changes:
+//! The driver calls [`Scheduler::step`] whenever something changes. It does the following:
 //!
 //! 1. Drop the waiters that have gone away, and the permits whose slots are over.
 //! 2. Grant permits to the waiters in the order of arrival, as far as they may be used now.
-//! 3. Refuse the waiters that get none in time.
-//! 4. Unless a request is under way, ask for what the waiters lack, for permits in advance, claim the places that are due, or
-//!    return unused permits (`scheduler/asking.rs`).
+//! 3. Refuse the waiters that cannot get permits in time.
+//! 4. Unless a request is in flight, build the next one (`scheduler/asking.rs`). It reserves permits for the waiters, prefetches
+//!    permits, claims the places that are due, or returns unused permits.
 
 mod asking;
 mod idle;
@@ -57,7 +58,7 @@ pub(super) struct Now {
 pub(super) struct Step {
     pub(super) verdicts: Vec<(Caller, Verdict)>,
     pub(super) request: Option<Request>,
-    /// The time after which something changes by itself, if anything does.
+    /// How long the driver may sleep before a slot begins or ends, or a place must be claimed. `None` if nothing is scheduled.
     pub(super) wake_after: Option<Duration>,
     /// No caller waits, and there is nothing left to report: the driver may stop.
     pub(super) is_idle: bool,
@@ -74,7 +75,7 @@ pub(super) enum Wake {
 
 #[derive(Debug)]
 pub(super) struct Scheduler {
-    /// The limit of this client, which need not be in force.
+    /// The limit that this client proposes to the node. A newer client or an update may have put another limit in force.
     offer: Offer,
     /// `true` once a handle with a limit of its own has asked for permits. Until then, `offer` is only a fallback.
     has_offered: bool,
@@ -83,20 +84,20 @@ pub(super) struct Scheduler {
     waiters: VecDeque<Waiter>,
     permit_cache: PermitCache,
     prefetch: Prefetch,
-    /// The last known state of the node, and the time of it.
+    /// The last known state of the node, and when it was observed.
     last_known: Option<(Reservations, Instant)>,
     /// The length of the slots that are asked for next.
     slot_length: Duration,
-    /// The time within which permits must become free to be prefetched, in microseconds: the horizon or less. It is random, so
-    /// that not all clients ask at once.
+    /// Permits are prefetched only if they become free within this many microseconds. The value is random, up to [`horizon`], so
+    /// that the clients do not all send their requests at once.
     lookahead: i64,
     next_ticket: u64,
     /// The time at which permits were reserved last.
     served: Option<Instant>,
-    /// The start of the request that is under way.
+    /// When the request in flight was started, or `None` if there is none.
     asking_since: Option<Instant>,
     has_driver: bool,
-    /// The client is being closed, so all permits go back.
+    /// `true` once the client is closing. All cached permits are then returned to the node.
     is_closing: bool,
     /// The leader's time when it was read last.
     clock: Option<(Moment, Instant)>,
@@ -141,8 +142,7 @@ impl Scheduler {
         self.has_offered.then_some(self.offer)
     }
 
-    /// # Errors
-    /// `INVALID_ARGUMENT` if `permits` can never be used at once, as far as is known; `CLOSED`.
+    /// Fails with `INVALID_ARGUMENT` if `permits` is known to exceed the burst, or with `CLOSED` if the client is closing.
     pub(super) fn check_permits(&self, permits: u64, instant: Instant) -> Result<()> {
         if self.is_closing {
             return Err(Error::closed());
@@ -152,8 +152,8 @@ impl Scheduler {
         if permits > max { Err(self.too_many(permits, max)) } else { Ok(()) }
     }
 
-    /// Offers this limit from now on. If that replaces a different offer of this client, returns the old limit, and dates the
-    /// offer `now`.
+    /// Sets the limit that this client offers to the node. If the client offered a different limit before, returns that limit and
+    /// sets the offer's timestamp to `now`.
     pub(super) fn set_offer(&mut self, limit: Limit, now: BootInstant) -> Option<Limit> {
         let before = self.offer().map(|offer| offer.limit);
         if before == Some(limit) {
@@ -170,7 +170,7 @@ impl Scheduler {
         replaced
     }
 
-    /// Sets the limit for a node that has none, unless this client makes an offer.
+    /// Sets the limit to use if the node has none. Does nothing if this client already offers a limit of its own.
     pub(super) fn set_fallback(&mut self, limit: Limit) {
         if !self.has_offered {
             self.offer.limit = limit;
@@ -184,7 +184,7 @@ impl Scheduler {
         self.limit = limit;
     }
 
-    /// Returns the verdict on a call that begins now, if it need not wait for one.
+    /// Tries to grant or refuse a new call from local state alone. Returns `None` if the caller must be queued.
     pub(super) fn try_answer(
         &mut self,
         permits: u64,
@@ -254,8 +254,8 @@ impl Scheduler {
         Step { verdicts, request, wake_after, is_idle }
     }
 
-    /// Returns the time after which something changes by itself: the next permits may be used, or the last ones are lost because
-    /// no caller came for them.
+    /// Returns how long the driver may sleep. With waiters, that is until a slot begins or ends, or a place must be claimed.
+    /// Without waiters, it is until the last cached permit expires.
     fn next_change(&self, now: Moment) -> Option<Duration> {
         let wait = match self.waiters.is_empty() {
             true => self.permit_cache.end()?.saturating_sub(now.latest).saturating_add(1),
@@ -264,7 +264,8 @@ impl Scheduler {
         Some(Duration::from_micros(wait.try_into().unwrap_or_default()))
     }
 
-    /// Takes in the answer to the request. `random` is in `0.0..1.0`.
+    /// Processes the outcome of the request in flight, and returns the waiters that it refuses or fails. `random` is in
+    /// `0.0..1.0`.
     pub(super) fn handle_answer(
         &mut self,
         outcome: Result<Reservation>,
@@ -284,7 +285,8 @@ impl Scheduler {
                 let needed = Slot::shortest(instant.saturating_duration_since(decided));
                 self.slot_length = (self.slot_length * 31 / 32).max(self.limit.slot_length()).max(needed);
             }
-            // Just ask again. Any permits that the request has reserved are lost.
+            // Keep the waiters queued, so that the next step sends a new request. If the lost write did reserve permits, they go
+            // unused.
             Err(error) if error.code() == ErrorCode::Indeterminate => {}
             Err(error) => {
                 self.last_known = None;
@@ -296,7 +298,8 @@ impl Scheduler {
         verdicts
     }
 
-    /// Fails all waiters, and returns all permits with the next request. Returns `None` if no driver runs: then there is neither.
+    /// Fails all waiters, and makes the next request return all cached permits. Returns `None` if the driver is not running, in
+    /// which case there are no waiters and no permits to return.
     pub(super) fn begin_close(&mut self) -> Option<Vec<(Caller, Verdict)>> {
         self.is_closing = true;
         let fail = |waiter: Waiter| (waiter.caller, Verdict::Failed(Error::closed()));
@@ -312,8 +315,8 @@ impl Scheduler {
     fn expire(&mut self, now: Moment, instant: Instant) {
         let lost = self.permit_cache.expire(now);
         if lost > 0 {
-            // Ask for longer slots, since this machine may be too slow for these. That costs little, because early use is
-            // reported.
+            // Permits expired unused, perhaps because this machine is slow, so ask for longer slots from now on. That costs
+            // little throughput, because the client tells the node when it has used a permit before the slot's end.
             let longest = Duration::from_micros(self.limit.length() as u64 / 8).min(LONGEST_SLOT);
             self.slot_length = (self.slot_length * 2).min(longest).max(self.slot_length);
             self.prefetch.note_lost(lost, instant);
@@ -324,7 +327,8 @@ impl Scheduler {
         while self.waiters.front().is_some_and(|first| self.permit_cache.take(first.permits, now))
             && let Some(waiter) = self.waiters.pop_front()
         {
-            // Prefetched permits would never cover an estimate this large, and would only be missing for other clients.
+            // Don't prefetch more because of a `reserve` that exceeds `max_prefetch`. The prefetched permits could never cover
+            // such a call, and other clients could not use them.
             if !(waiter.caller.reserves() && waiter.permits > self.limit.max_prefetch()) {
                 self.prefetch.note_waited(waiter.permits, instant);
             }
@@ -342,7 +346,8 @@ impl Scheduler {
         verdicts.extend(refused.into_iter().map(|waiter| (waiter.caller, Verdict::Refused)));
     }
 
-    /// Returns how many of the waiters, from the first on, only wait for the slots of permits that are already reserved.
+    /// Returns how many waiters at the front of the queue already have permits reserved, and are only waiting for their slots to
+    /// begin.
     fn covered(&self) -> usize {
         self.permit_cache.covered(self.waiters.iter().map(|waiter| waiter.permits))
     }

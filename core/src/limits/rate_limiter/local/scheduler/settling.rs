@@ -30,7 +30,8 @@ impl Scheduler {
         if used > reserved {
             return Some(Request::new(Command::Charge(used - reserved), self.offer));
         }
-        // Servers that have gone back in time may count other permits in these slots.
+        // Return no permits if the servers have rolled back since the grant, because its slots may now count other callers'
+        // permits.
         if used == reserved || grant.slots.is_empty() || grant.rollbacks != self.rollbacks {
             return None;
         }
@@ -44,7 +45,7 @@ impl Scheduler {
         Some(Request { usages, ..Request::new(Command::Report, self.offer) })
     }
 
-    /// Takes back the report of [`settle`](Scheduler::settle), which the node did not get.
+    /// Restores the pending reports that [`settle`](Scheduler::settle) took from the cache, after its request has failed.
     pub(in crate::limits::rate_limiter) fn take_back_settlement(&mut self, usages: Vec<Usage>) {
         self.permit_cache.put_back_reserved_early(usages.into_iter().filter(|usage| usage.until.is_some()));
     }

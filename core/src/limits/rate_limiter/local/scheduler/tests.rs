@@ -21,7 +21,8 @@ struct Simulation {
 }
 
 impl Simulation {
-    /// Makes one with a limit of `permits` per second. At most those that become free in an eighth of a second are prefetched.
+    /// Creates a simulation with a limit of `permits` per second. At most the permits that become free in an eighth of a second
+    /// are prefetched.
     fn new(permits: u64) -> Simulation {
         Simulation::with(Limit::new(permits, Duration::from_secs(1)).unwrap())
     }
@@ -126,7 +127,7 @@ fn permits_of_a_caller_that_has_gone_go_to_the_next() {
     drop(gone);
     simulation.run_at(1030);
     assert_eq!(granted(&mut next), Some(true));
-    // The permit that was reserved for that caller goes to the next one.
+    // The permit that was reserved for the cancelled caller goes to the next caller.
     let writes = simulation.writes;
     let mut last = simulation.call(1, WaitLimit::Endless);
     simulation.run_at(2060);
@@ -273,7 +274,7 @@ fn a_client_with_many_callers_reserves_a_quarter_of_a_window_at_a_time() {
     let mut rounds = 0;
     while !simulation.scheduler.waiters.is_empty() {
         let waiters = simulation.scheduler.waiters.len() as u64;
-        // These callers count as a loop, for which a permit is reserved in advance once the last of them are served.
+        // The scheduler takes these callers for a loop, so it may prefetch one extra permit while it serves the last waiters.
         let expected = if waiters > 2 { 2..=2 } else { waiters..=waiters + 1 };
         let held = simulation.scheduler.permit_cache.permits();
         assert!(expected.contains(&held), "round {rounds}: {held}");
@@ -283,7 +284,7 @@ fn a_client_with_many_callers_reserves_a_quarter_of_a_window_at_a_time() {
         rounds += 1;
     }
     assert_eq!(answers.iter_mut().filter_map(granted).count(), 92);
-    // Eight each second, the last four 125 ms apart; and the 2 % that slots cost.
+    // Eight permits are granted each second, and the last four are 125 ms apart. Allow 2 % more for the length of the slots.
     let ideal = 12 * 1000 * MS + 3 * 125 * MS;
     assert!(simulation.now - START <= ideal * 102 / 100, "{rounds} rounds, {} us", simulation.now - START);
 }
@@ -313,7 +314,8 @@ fn an_error_fails_only_the_waiters_without_reserved_permits() {
     assert_eq!(granted(&mut covered[1]), Some(true));
 }
 
-/// Lets each of 30 clients wait for a permit of a limiter of one in 2 s. Returns the clients that were served, each with its second.
+/// Lets 30 clients each wait for one permit, at a limit of one permit in 2 s. Returns the number of each client that was served,
+/// and the second in which it was served.
 fn serve_a_queue(gives_up: impl Fn(usize) -> bool) -> Vec<(usize, i64)> {
     let mut simulation = Simulation::with(Limit::new(1, Duration::from_secs(2)).unwrap());
     let mut clients: Vec<_> = (0..30).map(|_| Scheduler::new(simulation.scheduler.offer)).collect();
@@ -338,7 +340,7 @@ fn clients_with_places_far_ahead_are_served_in_order_and_at_the_rate() {
 
 #[test]
 fn a_waiter_moves_up_when_those_ahead_have_given_up() {
-    // It reads the node again after ten seconds.
+    // Client 29 notices that the queue is empty when it reads the node again, after ten seconds.
     assert_eq!(serve_a_queue(|number| (1..29).contains(&number)), [(0, 0), (29, 10)]);
 }
 

@@ -13,7 +13,7 @@ const START: i64 = 1_700_000_000 * SECOND;
 const HOUR_MS: u64 = 3_600_000;
 const HOUR: i64 = 3600 * SECOND;
 
-/// A node that goes through its bytes before each request.
+/// A node whose state is encoded and decoded again before each request.
 struct Node {
     reservations: Reservations,
     now: i64,
@@ -34,7 +34,7 @@ impl Node {
         self.try_send(request).unwrap()
     }
 
-    /// Returns the slots that a new client with this limit gets for so many callers.
+    /// Returns the slots that a new client with this limit gets for `callers` callers.
     fn ask(&mut self, limit: Limit, callers: usize, wait_limit: WaitLimit) -> Vec<Slot> {
         let mut asked = Request { offer: offer(limit), ..request(&vec![1; callers], 20_000) };
         asked.demands.iter_mut().for_each(|demand| demand.wait_limit = wait_limit);
@@ -58,7 +58,7 @@ impl Node {
     }
 }
 
-/// Returns the request of a program whose own limit must play no part.
+/// Returns a request as an administration tool would send it. The limit in the request must have no effect.
 fn tool(command: Command) -> Request {
     Request::new(command, offer(limit(100, 1000, 100)))
 }
@@ -234,13 +234,13 @@ fn waiters_that_give_up_in_any_order_leave_nothing_behind() {
     }
 }
 
-/// A client in the test below. It keeps the rules of the scheduler, and does all else at random.
+/// A client in the test below. It follows the scheduler's rules for using permits, and otherwise acts at random.
 struct Client {
     limit: Limit,
     made: i64,
-    /// The time at which it saw the node last.
+    /// When the client last read the node.
     seen: i64,
-    /// Each for one permit.
+    /// The reserved slots, with one permit each.
     slots: Vec<Slot>,
     /// The permits that it has used, with the moment of use.
     used: Vec<(Slot, i64)>,
@@ -294,7 +294,7 @@ fn no_window_has_more_permits_than_the_highest_limit_in_force_during_it() {
         let mut clients: Vec<_> = (0..4).map(|_| new(any_limit(&mut rng))).collect();
         let (mut node, mut limits, mut reset) = (Node::new(), Vec::new(), 0);
         for _ in 0..400 {
-            // Often the time goes on to a slot, which it would otherwise miss.
+            // One time in three, jump to the start of the next slot, because random steps would usually skip over it.
             let slots = clients.iter().flat_map(|client| &client.slots);
             let next =
                 slots.map(|slot| slot.due().unwrap_or(slot.from)).filter(|next| *next > node.now).min();
@@ -327,7 +327,8 @@ fn no_window_has_more_permits_than_the_highest_limit_in_force_during_it() {
         all_used += used.len();
         for (index, last) in used.iter().enumerate() {
             let in_window = index + 1 - used.partition_point(|moment| *moment <= last - per);
-            // Permits that were reserved under a higher limit are used for a few seconds after it.
+            // Include the limits of the preceding `GRACE`, because permits reserved under a higher limit stay usable for that
+            // long.
             let first =
                 limits.partition_point(|(since, _)| *since < last - per - micros(GRACE)).saturating_sub(1);
             let in_force = limits[first..].iter().take_while(|(since, _)| since <= last);

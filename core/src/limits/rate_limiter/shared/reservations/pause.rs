@@ -1,9 +1,9 @@
 //! A pause, during which no client is granted permits.
 //!
-//! Released clients refuse any new field in the node, so a pause is made of what they already understand:
+//! Clients of earlier releases reject any new field in the node, so a pause is expressed with the existing fields:
 //!
-//! 1. The first window gets a run that fills it, one window's length before the end of the pause. Of several such runs the latest
-//!    decides, so a shorter pause never ends a longer one.
+//! 1. The main window is filled with a run of permits that leaves the window when the pause ends. If there are several such runs,
+//!    the latest one applies, so a shorter pause never cuts a longer one short.
 //! 2. A new epoch voids the permits that clients have reserved. Each client notices that within `KNOWN_FOR`, and queues again.
 //! 3. Until then a client may use its permits, so those that end within [`GRACE`] keep counting. Clients return the ones that they
 //!    did not use. Otherwise each of several pauses in a row would waste the permits that were reserved since the one before.
@@ -34,14 +34,14 @@ impl Reservations {
                 "cannot pause a limiter whose window, per * burst / permits, reaches back before 1970";
             return Err(Error::new(ErrorCode::InvalidArgument, problem));
         }
-        // Step 2.
+        // Void the permits that clients have reserved (step 2).
         configuration.epoch = configuration.epoch.after_pause();
         self.paced_from = None;
-        // Step 3.
+        // Keep counting only the permits that clients may use before they notice the pause (step 3).
         for window in &mut self.windows {
             window.cancel_after(now.latest.saturating_add(micros(GRACE)));
         }
-        // Step 1.
+        // Fill the main window until the pause ends (step 1).
         if let Some(window) = self.windows.first_mut() {
             window.add(MANY, full_at);
         }

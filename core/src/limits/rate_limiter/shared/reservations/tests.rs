@@ -73,7 +73,7 @@ fn a_new_limiter_grants_a_burst_and_the_rest_evenly_from_a_window_later_on() {
     assert_eq!(slots(&granted), [&[(10 * SECOND, 10 * SECOND + 20_000, 5)][..], &spread].concat());
 }
 
-/// The numbers of docs/limits.md.
+/// Checks the figures that docs/limits.md states.
 #[test]
 fn a_permit_counts_for_a_slot_and_a_200th_of_its_window_longer_than_it_was_used() {
     for (seconds, longest) in [(1, 25_000), (60, 1_300_000), (3600, 19 * SECOND), (86_400, 433 * SECOND)] {
@@ -308,7 +308,7 @@ fn unused_permits_are_free_again_when_they_are_reported() {
     assert_eq!(slots(&reservation.slots), [(10 * SECOND + 30_000, 10 * SECOND + 50_000, 4)]);
 }
 
-/// The window of a small burst is kept exactly if permits are used within slots of the usual length.
+/// A small burst is enforced exactly, provided that the slots have the default length.
 #[test]
 fn a_small_burst_spreads_the_permits() {
     let mut node = Node::new(100, 1000, 10);
@@ -318,7 +318,7 @@ fn a_small_burst_spreads_the_permits() {
     for (first, last) in used.iter().zip(&used[10..]) {
         assert!(last - first >= 100_000, "{used:?}");
     }
-    // The burst, nothing for a tenth of a second, then one every 10 ms; and the 2 % that slots cost.
+    // Expect the burst, a gap of 100 ms, and then one permit every 10 ms. Allow 2 % more for the length of the slots.
     let ideal = 100_000 + 24 * 10_000;
     assert!(used[34] - used[0] <= ideal * 102 / 100, "{used:?}");
 }
@@ -331,7 +331,7 @@ fn a_queue_is_served_evenly_until_a_window_passes_without_one() {
     assert_eq!((granted[0].permits, from.len()), (10, 20));
     assert!(from.windows(2).all(|pair| pair[1] - pair[0] >= SECOND / 10), "{from:?}");
     assert!(from[19] - 10 * SECOND < 3 * SECOND, "{from:?}");
-    // The permits of the pause can be used, but not those of the time before.
+    // After half a second without callers, only the permits that accrued in that time are free, not a whole burst.
     let last = from[19];
     node.reservations.prune(last + SECOND / 2);
     assert_eq!(node.reservations.free_at(last + SECOND / 2 + 10_000), 5);
@@ -361,7 +361,7 @@ fn a_leader_whose_clock_was_ahead_blocks_nobody() {
     assert_eq!(ask(&mut node, 2, now + day), now + day);
     let next = ask(&mut node, 1, now);
     assert!(next > now && next <= now + SECOND + 50_000, "{}", next - now);
-    // Neither does one that is behind, nor one whose clock jumps ahead.
+    // The limiter is not blocked either when the leader's clock falls a day behind, or jumps a day ahead.
     let next = ask(&mut node, 1, now - day);
     assert!(next > now - day && next <= now - day + 2 * SECOND, "{}", next - now + day);
     assert_eq!(ask(&mut node, 2, now + day), now + day);
