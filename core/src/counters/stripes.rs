@@ -1,8 +1,9 @@
 //! The stripes below a counter's node, and how they are merged into it. `striped_counter/` describes what they are for.
 //!
-//! 1. Read the node and a page of stripes, as they are at one moment.
-//! 2. One `multi` adds the stripes that are left behind to the node, conditional on its version, and deletes them, conditional on theirs.
-//!    The name of a stripe is never used again, so this cannot apply to a node that was deleted and created again.
+//! 1. Read the node and a page of stripes in one atomic request.
+//! 2. One `multi` adds the values of the abandoned stripes to the node and deletes those stripes. Each write is conditional on
+//!    the version that was read. The name of a stripe is never used again, so this cannot apply to a node that was deleted and
+//!    created again.
 //! 3. If that is refused, another client has merged or written: go to 1. A lost reply does not matter, because the sum is the same
 //!    either way.
 
@@ -32,7 +33,8 @@ pub(super) fn live_of(path: &str) -> String {
     format!("{path}/{LIVE}")
 }
 
-/// Returns whether the owner of a stripe is gone at the time `now`. Times are milliseconds since 1970, by the leader's clock.
+/// Returns whether a stripe is abandoned: it has no `live` child, or has not been written for [`KEEP`]. Times are milliseconds
+/// since 1970, by the leader's clock.
 pub(super) fn is_left_behind(has_children: bool, mtime: i64, now: i64) -> bool {
     !has_children || now.saturating_sub(mtime) > KEEP.as_millis() as i64
 }
@@ -108,8 +110,8 @@ pub(super) async fn merge_page(
     Ok(Vec::new())
 }
 
-/// Adds the marker children to an empty node before a number is written to it. One identifies a striped counter, and the other
-/// keeps the node if it is a container (`session/link/containers.rs`).
+/// Adds the marker children to an empty node before a number is written to it. `STRIPED` identifies a striped counter, and `KEPT`
+/// stops the server from deleting the node if it is a container (`session/link/containers.rs`).
 pub(super) async fn mark(link: &Link, path: &str) -> Result<(), Fault> {
     for name in [KEPT, STRIPED] {
         match link.create(&format!("{path}/{name}"), b"", NodeMode::Persistent).await {
@@ -120,7 +122,8 @@ pub(super) async fn mark(link: &Link, path: &str) -> Result<(), Fault> {
     Ok(())
 }
 
-/// Returns the number in a node, if a write can be conditional on its version. In a request, the version -1 means "any".
+/// Returns the number stored in a node, or `None` if the node cannot be merged safely. That is the case if it holds other data,
+/// or if its version has wrapped to -1, which in a request means "any version".
 fn number_in(node: &Entry) -> Option<i64> {
     match &node.data[..] {
         _ if node.version == -1 || holds_text(node) => None,

@@ -2,14 +2,16 @@
 
 use crate::session::Entry;
 
-/// Returns whether a node holds text, although it may be as long as a binary number.
+/// Returns whether a node holds text rather than a binary number of the same length.
 ///
-/// About one in a thousand 64-bit numbers reads as text, all of them beyond 2^60. The dedupe records of zkcoord's counters leave a trace
-/// in the node, so a node that has had children is text only if it reads as a decimal number.
+/// About one in a thousand 64-bit numbers is also printable text, and all of these are beyond 2^60. To tell them apart, this uses
+/// the fact that zkcoord's counters create dedupe records as children. A node that has ever had children counts as text only if
+/// its data is a decimal number.
 pub(super) fn holds_text(entry: &Entry) -> bool {
     let is_decimal = |text: &str| text.trim().parse::<f64>().is_ok();
     let children = &entry.children;
-    // Don't count a single child that is newer than the data, because a repair creates its record before it writes.
+    // Ignore a single child that is newer than the data. `repair` creates its dedupe record before it overwrites the text, so
+    // that child does not prove that zkcoord wrote the data.
     let newer = u32::from(children.count == 1 && children.changed_last);
     as_text(&entry.data).is_some_and(|text| is_decimal(text) || children.created() == newer)
 }

@@ -54,7 +54,7 @@ pub struct Election {
     context: SharedContext,
     path: Result<ZnodePath>,
     mutex: Mutex,
-    /// The current or most recent leadership of this handle and its clones.
+    /// The hold on the election's mutex from the most recent successful campaign of this handle or its clones.
     led_by: Arc<ProcessBound<Lock<Weak<Hold>>>>,
     loops: Arc<ProcessBound<Loops>>,
 }

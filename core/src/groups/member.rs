@@ -13,7 +13,7 @@ use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
 use crate::session::{Entry, Fault, Link, Refusal};
 
-/// The beginning of the names of zkcoord's own nodes, which are no members.
+/// The name prefix of zkcoord's internal nodes, which are not listed as members.
 pub(super) const RESERVED: &str = "_zkcoord";
 
 /// The latest time that every binding can represent, in milliseconds since 1970. C++ clocks end in 2262.

@@ -104,7 +104,7 @@ fn checked(data: &[u8]) -> Result<Arc<[u8]>> {
     check_data(data).map(|()| data.into())
 }
 
-/// Returns the member that is known to have the name, for a message.
+/// Describes the other member that is using this name, if one is known, for an error message.
 fn rival(node: &OwnNode, status: &Status) -> Option<String> {
     match node.ahead() {
         Some(ahead) if ahead.joins > 0 => Some("a member of this client".to_owned()),
@@ -211,7 +211,8 @@ impl Membership {
         Op::attempt(|| {
             let State { context, node, .. } = self.state.get()?;
             let (context, node, data) = (context.clone(), node.clone(), checked(data.as_ref())?);
-            // Numbered at the start of the operation, so that updates take effect in the order of their starts.
+            // Number the update when the operation starts, not in the spawned task, so that updates take effect in the order in
+            // which they were started.
             Ok(Op::starting(&context.runtime().clone(), move |deadline| {
                 let mut update = 0;
                 node.wanted.send_modify(|wanted| {
@@ -246,7 +247,7 @@ impl Membership {
             Ok(Op::starting(&context.runtime().clone(), move |deadline| {
                 node.leave();
                 Ok(spawned(&context.runtime().clone(), async move {
-                    // The client must not close while a caller waits for the server.
+                    // Hold a reference to the client, so that dropping its other handles does not close it while this call waits.
                     let _client = context;
                     let end = node.wait_for(|status| status.end.clone());
                     match deadline.once_within(ONE_ANSWER).run(end).await {

@@ -59,15 +59,15 @@ struct Followed {
 /// The children of a group, as they were read over one connection.
 #[derive(Default)]
 struct Cache {
-    /// The number of the link.
+    /// The number of the link on which the cache was filled. The cache is discarded when the link changes.
     link: Option<u64>,
     /// The watch of the directory, until it has fired.
     directory: Option<Watch>,
     /// `true` if the last listing got no response.
     is_unanswered: bool,
-    /// The children whose watches are set, by name. `None` stands for a child that is no member.
+    /// The children whose watches are set, by name. `None` stands for a child that is not a member.
     read: BTreeMap<String, Option<Member>>,
-    /// The names of the other children.
+    /// The names of the children that still have to be read and watched.
     unread: BTreeSet<String>,
     /// Yields the name of each child whose watch fires.
     watches: FuturesUnordered<BoxFuture<'static, String>>,
@@ -163,8 +163,8 @@ impl Cache {
         }
         let _has_changed = self.changed().now_or_never();
         if self.directory.is_none() {
-            // After an unanswered listing, list without a watch first. Only that request detects a directory that is too large to
-            // list.
+            // If the last listing went unanswered, first list without a watch. The directory may be too large to list, and only
+            // `Link::children` detects that and reports it as an error.
             if std::mem::replace(&mut self.is_unanswered, true) {
                 match link.children(path.as_str()).await {
                     Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {}

@@ -48,12 +48,12 @@ pub(super) fn list(root: Option<Node>, depth: Option<Depth>) -> Vec<ObjectInfo> 
     found
 }
 
-/// Returns whether the node belongs to one of the objects at its parent, or is held by a client.
+/// Returns whether `node` should not be listed by itself, because it is ephemeral or is part of one of its parent's `objects`.
 fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
     let name = node.name();
     matches!(node.data, Data::Identity(_))
         || parent.queue.as_ref().is_some_and(|queue| queue.first == name)
-        // Hide these nodes even if no job is listed, which happens when its only run was withdrawn.
+        // Hide a job's record and history even if no job is listed, which happens when the job's only run was withdrawn.
         || [once::RECORD, once::HISTORY].contains(&name) && parent.child(once::HISTORY).is_some()
         || matches!(node.data, Data::Control(_))
         || objects.iter().any(|object| match object.kind {
@@ -93,7 +93,7 @@ fn miss_guard(node: &Node) -> Option<ObjectInfo> {
     has_key.then(|| object_of(node, ObjectKind::MissGuard, children(node.keys, "key", "keys")))
 }
 
-/// Returns the object that owns the node's data.
+/// Returns the object that is stored in the node's data, such as a counter, a rate limiter or a value.
 fn stored(node: &Node) -> Option<ObjectInfo> {
     let of = |kind, detail: String| Some(object_of(node, kind, detail));
     match (&node.data, node.stripes) {
@@ -206,8 +206,8 @@ fn lock(node: &Node, queue: &Summary) -> Option<ObjectInfo> {
         Kind::Election => ObjectKind::Election,
         Kind::Read | Kind::Write => ObjectKind::RwLock,
         Kind::Load if is_key(node.name()) => return None,
-        // Treat other loads as mutexes, because the first release chose the marker digit at random, so its mutexes can look like
-        // loads.
+        // Outside a miss guard's key, treat `Kind::Load` as a mutex. The first release put a random digit in that position of the
+        // node's name, so its mutexes can look like loads.
         Kind::Mutex | Kind::Load => ObjectKind::Mutex,
     };
     let detail = if queue.holders > 1 { format!("{} readers", queue.holders) } else { String::new() };
@@ -241,7 +241,7 @@ mod tests {
     use super::*;
     use crate::objects::tree::assemble;
 
-    /// A search through all siblings for each node would take hours.
+    /// Guards against quadratic time: scanning all siblings for each node would take hours.
     #[test]
     fn a_hundred_thousand_siblings_are_listed() {
         let node = |path| (0, Node::new(path, Data::Number(1), 0, &[]));

@@ -21,7 +21,7 @@ use crate::runtime::compute;
 use crate::session::{Entry, Fault, Found, Link, Read, Refusal};
 use crate::shards::{self, WORKERS};
 
-/// The names of the children that a semaphore, a job and shards consist of.
+/// The names of the child nodes that are internal parts of a semaphore, a job or shards.
 pub(super) const LEASES: &str = "leases";
 pub(super) const LOCKS: &str = "locks";
 const PARTS: [&str; 7] = [LEASES, LOCKS, once::LOCK, once::RECORD, once::ADOPTIONS, once::CONTROL, WORKERS];
@@ -218,8 +218,8 @@ type Answer = (usize, Node, Vec<String>);
 /// deleted are left out.
 async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Result<Vec<Answer>, Fault> {
     let reads: Vec<_> = paths.iter().flat_map(|(_, path)| [Read::Data(path), Read::Children(path)]).collect();
-    // With `group` 1, after a response that may have been too long, skip the multi-read: only a separate listing detects that a
-    // node has too many children.
+    // Don't use a multi-read if `group` is 1. That marks a retry after a response that may have been too long, and only a
+    // separate listing can report that a node has too many children.
     let together =
         if group > 1 { link.read_all(&reads).await } else { Err(Fault::Refused(Refusal::Unimplemented)) };
     let answers: Vec<_> = match together {

@@ -1,16 +1,17 @@
-//! The schedules that clients have started to use since the last run, and when they did.
+//! Records when each new schedule was *adopted*, that is, first used by a client, since the job's last run.
 //!
-//! They have a node of their own, which earlier releases ignore. There may be several, because a deploy overlaps with the one before it.
-//! The next run makes them obsolete, so a schedule that comes back in a rollback is new again.
+//! The adoptions are stored in a separate node, which earlier releases ignore. There can be several, because deployments with
+//! different schedules can overlap. The next run invalidates them all, so a schedule that a rollback brings back counts as newly
+//! adopted.
 
 use super::record::Record;
 use crate::error::Result;
 use crate::format::{Format, Spelling};
 
-/// Times are milliseconds since 1970, by the leader's clock.
+/// The schedules adopted since the last run. Times are milliseconds since 1970, by the leader's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Adoptions {
-    /// The beginning of the run that they follow, or 0.
+    /// The start time of the last run before these adoptions, or 0 if the job had never run.
     run: i64,
     /// The time of each adoption and its encoded schedule, newest first.
     entries: Vec<(i64, String)>,
@@ -20,7 +21,7 @@ impl Adoptions {
     const FORMAT: Format = Format { name: "schedules ", version: 1, spelling: Spelling::Digits };
     const MAX_ENTRIES: usize = 8;
 
-    /// Drops the entries unless they follow this run.
+    /// Returns these adoptions if they were recorded after the run `last`, or an empty list if they belong to another run.
     pub(super) fn after(self, last: Option<&Record>) -> Adoptions {
         let run = last.map_or(0, |last| last.began);
         if self.run == run { self } else { Adoptions { run, entries: Vec::new() } }
@@ -40,15 +41,14 @@ impl Adoptions {
         self
     }
 
-    /// Encodes them as text: `schedules 1 1764547200123;1764561600000 UTC 0 4 * * *`.
+    /// Encodes the adoptions as text: `schedules 1 1764547200123;1764561600000 UTC 0 4 * * *`.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut parts = vec![format!("{} {}", Adoptions::FORMAT.header(), self.run)];
         parts.extend(self.entries.iter().map(|(time, schedule)| format!("{time} {schedule}")));
         parts.join(";").into_bytes()
     }
 
-    /// # Errors
-    /// `BAD_DATA` if the node at `path` holds something else.
+    /// Decodes the data of the node at `path`. Fails with `BAD_DATA` if it is not a list of adoptions.
     pub(super) fn decode(path: &str, data: &[u8]) -> Result<Adoptions> {
         let adoptions = str::from_utf8(data).ok().and_then(Adoptions::parse);
         adoptions.ok_or_else(|| Adoptions::FORMAT.refuse(path, data, "these are not the schedules of a job"))

@@ -1,17 +1,20 @@
-//! A call that asks for the turn to run a job. A mutex alone does not remember: the second of two hosts that start a job a second
-//! apart would run it again.
+//! Decides whether the caller runs a job now. A mutex alone is not enough, because it does not remember past runs: if two hosts
+//! start a short job a second apart, both would run it.
 //!
 //! The job's directory has the directory of a mutex, and a persistent record that says who ran last, when, and for which period. The
 //! record survives the reaping of containers, and so does the directory above it.
 //!
-//! 1. Read the record, the control, and the time on the leader's clock; no host's clock counts. If a time of the schedule comes soon and within the
-//!    timeout, wait for it. If no run is due (`policy.rs`), the job is done. So a crowd that asks for a finished job does not queue.
+//! 1. Read the record, the control node (`control.rs`), and the time on the leader's clock; no host's clock counts. If a time of
+//!    the schedule comes soon and within the timeout, wait for it. If no run is due (`policy.rs`), the job is done. So callers
+//!    that ask for a finished job never queue for its mutex.
 //! 2. Acquire the mutex. If another client has it, the job is running there, or that client is at step 3 and will soon have decided.
-//! 3. Read the record, and write it again, unchanged. The `mtime` of that write is the leader's time. If no run was due when the caller
-//!    asked, release the mutex. A record of a run whose mutex is free belongs to a client that died or failed, so the run is due again.
-//!    The first client with a new schedule comes here even if no run is due, and records its adoption (`adoptions.rs`).
-//! 4. Write who runs now, count the attempt, take the trigger, and let the caller run. If an operator has changed the control since
-//!    step 3, that is refused: go to 2. If the caller has given up by then, take all of it back.
+//! 3. Read the record, and write it again, unchanged. The `mtime` of that write is the leader's time. If no run was due when the
+//!    caller asked, release the mutex. If the record shows an unfinished run although the mutex was free, that run failed or its
+//!    client died, so it is due again. The first client with a new schedule comes here even if no run is due, and records its
+//!    adoption (`adoptions.rs`).
+//! 4. Write who runs now, count the attempt, clear any trigger, and let the caller run. The write is refused if an operator has
+//!    changed the control node since step 3; then go to step 2. If the caller has given up by the time the write completes, undo
+//!    it.
 //! 5. When the run has succeeded, record that (`run.rs`). With [`Counted::Start`] it counts since step 4. Release the mutex.
 //!
 //! Every write of the record is one transaction with a check of the mutex's node (`record_node.rs`). So a client that has lost the
@@ -36,17 +39,19 @@ use crate::op::Deadline;
 use crate::op::deadline::ONE_ANSWER;
 use crate::util::time::Instant;
 
-/// The pause before a client that found the mutex taken looks again, if the holder has not decided yet whether it runs.
+/// How long to wait before checking again when another client holds the job's mutex but has not recorded a run yet.
 const DECIDING_PAUSE: Duration = Duration::from_millis(10);
 
-/// The longest time for which a holder is taken to be deciding. It takes three round trips.
+/// How long to wait for the mutex's holder to record a run or release the mutex, which normally takes three round trips. After
+/// that, the holder is reported as running the job.
 pub(super) const DECIDING_LIMIT: Duration = Duration::from_secs(1);
 
 /// How long a call that tries once waits for a scheduled time. A scheduler that fires on the second would otherwise miss the run whenever
 /// its clock is a millisecond ahead.
 const CLOCK_ERROR: Duration = Duration::from_secs(1);
 
-/// The longest sleep between two calls. This host's timers drift from the leader's clock, and stop while the host is suspended.
+/// The longest time that `serve` sleeps before it checks the job again. It must check now and then, because this host's timers
+/// drift from the leader's clock and stop while the host is suspended.
 const MAX_SLEEP: Duration = Duration::from_secs(3600);
 
 /// One call of [`Once::begin`](super::Once::begin).
@@ -56,21 +61,23 @@ pub(super) struct Call {
     pub(super) policy: Policy,
     pub(super) counted: Counted,
     deadline: Deadline,
-    /// The time of the call counts. Otherwise a client that waited for a long run would repeat it.
+    /// When the call was made. Whether a run is due is judged at this time, not when the mutex is acquired. Otherwise a client
+    /// that waited behind a long run would run the job again.
     pub(super) asked: Instant,
-    /// The same on the leader's clock. It is estimated once, so that all steps agree on whether a time had come.
+    /// `asked` on the leader's clock. It is estimated only once, so that all steps agree on whether a scheduled time had passed.
     pub(super) asked_at: Option<i64>,
-    /// The start that this call may have recorded without running the job.
+    /// The start of a run that this call may have written without going on to run the job. It is undone if the call gets the
+    /// mutex again.
     pub(super) unused: Option<Start>,
-    /// The time at which to ask again, once the call has its answer.
+    /// When the job should next be checked, by the leader's clock. Set once the call has decided.
     pub(super) next_call: Option<i64>,
 }
 
-/// The meaning of a record for a client without the mutex.
+/// What a client can conclude from the job's record without holding the mutex.
 enum Reading {
     /// No run is due.
     Skip(SkipReason, Option<Record>, Control),
-    /// The run is under way if the mutex is taken.
+    /// The record shows an unfinished run. It is still running if the mutex is held, and has failed otherwise.
     Unfinished(Record),
     Due,
 }
@@ -96,7 +103,7 @@ impl Call {
         }
     }
 
-    /// Does steps 1 to 4.
+    /// Decides whether the caller runs the job, and if so records the start of the run (steps 1 to 4).
     pub(super) async fn turn(&mut self) -> Result<Answer> {
         use ErrorCode::{Closed, ConnectionLost, LockLost, SessionExpired, Timeout};
         let error = match self.ask_until_retry().await {
@@ -123,8 +130,8 @@ impl Call {
         self.asked + pause.map_or(MAX_SLEEP, Duration::from_millis).min(MAX_SLEEP)
     }
 
-    /// Asks for the turn, and again after a back-off that ends within the timeout, since the caller is there to take over a failed run.
-    /// `serve` does its own waiting.
+    /// Asks for the turn. If the job is backing off after a failed run, and the back-off ends within the timeout, waits and asks
+    /// again, so that this caller takes the run over. Does not wait when called from `serve`, which sleeps in its own loop.
     async fn ask_until_retry(&mut self) -> Result<Answer> {
         loop {
             let answer = self.ask().await?;
@@ -140,7 +147,7 @@ impl Call {
             if !has_time {
                 return Ok(answer);
             }
-            // The next read fails if the client is being closed.
+            // Stop sleeping early if the client is closing. The next read then fails with `CLOSED`.
             let wait = retry.saturating_duration_since(Instant::now());
             let _closing = timeout(wait, self.nodes.context.closing()).await;
         }
@@ -154,7 +161,8 @@ impl Call {
         match self.read_on_time().await {
             Ok(Reading::Skip(why, last, control)) => return Ok(Err(self.skip(why, last, control))),
             Ok(Reading::Unfinished(_) | Reading::Due) => {}
-            // However short its timeout is, a call learns of a run that is under way.
+            // Carry on after a timeout, so that even a call with a very short timeout can report that another client is running
+            // the job.
             Err(error) if error.code() == ErrorCode::Timeout && !deadline.is_once() => {}
             Err(error) => return Err(error),
         }
@@ -171,7 +179,8 @@ impl Call {
                 Err(error) if error.code() == ErrorCode::Timeout && self.unused.is_none() => Some(error),
                 Err(error) => return Err(error),
             };
-            // Time was up because the mutex is taken, or because no server answers: then this fails too.
+            // The mutex was not acquired, so read the job again, with a short new deadline, to find out why. If the cause was an
+            // unresponsive server rather than another holder, this read fails too.
             let soon = || match deadline.is_once() {
                 true => bounded(deadline, &context),
                 false => Deadline::Once.once_within(ONE_ANSWER),
@@ -188,7 +197,7 @@ impl Call {
                 Ok(Reading::Due) => match (self.holder(soon()).await?, timeout) {
                     (Some(skip), _) => return Ok(Err(skip)),
                     (None, Some(timeout)) => return Err(timeout),
-                    // The holder has just decided.
+                    // The holder has just released the mutex, so try to acquire it again.
                     (None, None) => {}
                 },
                 Err(error) => return Err(timeout.unwrap_or(error)),
@@ -196,22 +205,22 @@ impl Call {
         }
     }
 
-    /// Returns whether the call may wait so long for a scheduled time.
+    /// Returns whether the call may sleep for `wait` to reach the next scheduled time.
     fn has_time_for(&self, wait: Duration) -> bool {
         match self.deadline {
             _ if self.policy.asks_once => true,
-            // `serve` sleeps by itself, so that it notices a trigger meanwhile.
+            // For `serve`, wait only briefly here. It does longer waits in its own loop, where a trigger can wake it.
             Deadline::Never => self.policy.serving_since.is_none() || wait <= CLOCK_ERROR,
             Deadline::Once => wait <= CLOCK_ERROR,
             Deadline::At(end) => self.asked + wait + ONE_ANSWER <= end,
         }
     }
 
-    /// Does step 1.
+    /// Reads the job's state without the mutex. If a scheduled time is just ahead, waits for it and reads again (step 1).
     async fn read_on_time(&mut self) -> Result<Reading> {
         let limit = bounded(self.deadline, &self.nodes.context);
         let (stored, now) = limit.answer(self.snapshot()).await?;
-        // The call is taken to be made now, if it had to wait for a connection.
+        // Reset the time of the call to now, because the read may have waited for a connection.
         (self.asked, self.asked_at) = (Instant::now(), now);
         let early_by = now.and_then(|now| self.policy.rule.early_by(now));
         let Some(early_by) = early_by.filter(|ms| self.has_time_for(Duration::from_millis(*ms as u64)))
@@ -225,7 +234,7 @@ impl Call {
             let attempt = self.nodes.context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT;
             *end = (self.asked + wait + attempt).clamp(*end, *end + wait);
         }
-        // The read fails if the client is being closed.
+        // Stop sleeping early if the client is closing. The read below then fails with `CLOSED`.
         let _closing = timeout(wait, self.nodes.context.closing()).await;
         (self.asked, self.asked_at) = (Instant::now(), now.map(|now| now + early_by));
         bounded(self.deadline, &self.nodes.context).answer(self.read()).await
@@ -268,7 +277,8 @@ impl Call {
                 Reading::Skip(why, Some(record), control)
             }
             (Progress::Started, Some(why)) if !self.nodes.is_locked().await? => {
-                // The run may have been withdrawn between the two reads.
+                // Read the record again before skipping, because the run may have been withdrawn after the first read and before
+                // the check of the mutex.
                 let again = self.nodes.record(false).await?.0.record;
                 if again == Some(record) { Reading::Skip(why, again, control) } else { Reading::Due }
             }
@@ -276,7 +286,8 @@ impl Call {
         })
     }
 
-    /// Returns why no run is due, and the adoptions to write if this call is the first with its schedule.
+    /// Returns the reason to skip the job, or `None` if a run is due. If this call is the first to use its schedule, also returns
+    /// the updated adoptions that must be written.
     pub(super) async fn assess(
         &self,
         stored: &Stored,
@@ -296,8 +307,8 @@ impl Call {
         })
     }
 
-    /// Returns the answer for a job that is not due. If it is done although no run counts, the answer names nobody, and the time that
-    /// was skipped.
+    /// Builds the result for a job that is not due, and sets `next_call`. If the job counts as done only because its scheduled
+    /// time was skipped, the result has an empty `by`, and the skipped time as `since`.
     pub(super) fn skip(&mut self, why: SkipReason, last: Option<Record>, control: Control) -> Skip {
         let asked = self.asked_at.unwrap_or_default();
         self.next_call = self.policy.next_call_after(why, last.as_ref(), &control, asked);
@@ -314,7 +325,7 @@ impl Call {
         }
     }
 
-    /// Does step 2. Returns `None` if the call does not wait, and another client has the mutex.
+    /// Acquires the job's mutex (step 2). Returns `None` if the call does not wait and another client holds the mutex.
     async fn acquire(&self) -> Result<Option<Guard>> {
         match self.deadline.is_once() {
             true => self.mutex.try_acquire().await,
@@ -322,7 +333,8 @@ impl Call {
         }
     }
 
-    /// Returns what has become of an unfinished run, or `None` if it has failed. A timeout alone does not show that the mutex is taken.
+    /// Checks whether the unfinished run in `record` is really still running, which a timeout on the mutex does not prove.
+    /// Returns the reason to skip the job, or `None` if the run has failed.
     async fn confirm(&mut self, record: Record) -> Result<Option<Skip>> {
         if self.nodes.is_locked().await? {
             return Ok(Some(record.into_skip(SkipReason::Running)));
@@ -334,7 +346,8 @@ impl Call {
         })
     }
 
-    /// Returns the answer of a holder that has not written yet that it runs, or `None` if the mutex is free.
+    /// Reports the mutex's current holder as running the job, although it has not recorded a run yet. Returns `None` if the mutex
+    /// is free.
     async fn holder(&self, deadline: Deadline) -> Result<Option<Skip>> {
         let queue = self.mutex.inspect().until(deadline).await?;
         Ok(queue.first().map(|holder| Skip {

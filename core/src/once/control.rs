@@ -1,6 +1,7 @@
-//! The control of a job: whether it is paused or triggered, and how often its run has been attempted.
+//! A job's *control* state: whether it is paused or triggered, and how often its current run has been attempted.
 //!
-//! It has a node beside the record, which earlier releases ignore. The node exists only while it has something to say.
+//! This state is stored in a separate node next to the record, and earlier releases ignore it. The node is deleted when the state
+//! is empty.
 
 use super::record::{Progress, Record};
 use crate::error::Result;
@@ -25,12 +26,14 @@ pub(crate) struct Pause {
 /// The runs that have started for one scheduled time, period or key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Attempts {
-    /// The beginning of the last one. It ties the count to the record, so a count that an earlier release leaves behind is void.
+    /// The start time of the last attempt. The count applies only while this matches the record, so it becomes void when an
+    /// earlier release, which does not update the count, runs the job.
     pub(super) run: i64,
     pub(crate) count: u32,
-    /// The limit of the client that started it, for those that report on the job without knowing its options.
+    /// The `attempts` option of the client that started the last attempt. It lets `status` report on the job without knowing its
+    /// options.
     pub(crate) limit: u32,
-    /// The time of its failure, once a client has found that out.
+    /// When the last attempt failed. `None` until a client notices the failure.
     pub(super) failed: Option<i64>,
 }
 
@@ -41,7 +44,7 @@ impl Control {
         *self == Control::default()
     }
 
-    /// Returns the attempts that have led up to this run, unless it has succeeded.
+    /// Returns the attempt count that belongs to `run`. Returns `None` if the count is for another run, or `run` has succeeded.
     pub(crate) fn attempts_of(&self, run: &Record) -> Option<Attempts> {
         self.attempts.filter(|attempts| attempts.run == run.began && run.progress == Progress::Running)
     }
@@ -55,13 +58,15 @@ impl Control {
         Control { attempts, ..self.clone() }
     }
 
-    /// Takes back a start that found the control as `before`. What operators have done since then stays.
+    /// Returns the state after undoing the start of a run. The attempt count and the trigger are restored from `before`, and any
+    /// pause or trigger set since then is kept.
     pub(super) fn withdrawn(&self, before: &Control) -> Control {
         let is_triggered = self.is_triggered || before.is_triggered;
         Control { is_triggered, ..self.with_attempts(before.attempts) }
     }
 
-    /// Takes back the count of one start, unless that has been done or another run has started.
+    /// Returns the state with the attempt `started` no longer counted. Changes nothing if it was already subtracted, or another
+    /// run has started.
     pub(super) fn uncounted(&self, started: Attempts) -> Control {
         match self.attempts.filter(|stored| (stored.run, stored.count) == (started.run, started.count)) {
             Some(stored) => self.with_attempts(Some(Attempts { count: stored.count - 1, ..stored })),
@@ -69,14 +74,14 @@ impl Control {
         }
     }
 
-    /// Encodes it as text: `control 1;attempts 2 3 1764547200123 -;triggered;paused 1764547300000 ops-1:4711`.
+    /// Encodes the control state as text: `control 1;attempts 2 3 1764547200123 -;triggered;paused 1764547300000 ops-1:4711`.
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut parts = vec![Control::FORMAT.header()];
         parts.extend(self.attempts.map(|Attempts { run, count, limit, failed }| {
             format!("attempts {count} {limit} {run} {}", failed.map_or("-".into(), |time| time.to_string()))
         }));
         parts.extend(self.is_triggered.then(|| "triggered".to_owned()));
-        // Last, because an identity may contain any character.
+        // Write the pause last, because its identity may contain any character, including the separator.
         parts.extend(self.pause.as_ref().map(|Pause { since, by }| format!("paused {since} {by}")));
         parts.join(";").into_bytes()
     }
@@ -84,7 +89,7 @@ impl Control {
     /// Decodes the data of the node at `path`.
     ///
     /// # Errors
-    /// `BAD_DATA` if the data is not a control.
+    /// `BAD_DATA` if the data is not a job's control state.
     pub(crate) fn decode(path: &str, data: &[u8]) -> Result<Control> {
         let control = str::from_utf8(data).ok().and_then(Control::parse);
         control.ok_or_else(|| Control::FORMAT.refuse(path, data, "these are not the control of a job"))

@@ -1,8 +1,9 @@
-//! The node of a job's control, which operators write without the job's mutex.
+//! The node that stores a job's [`Control`] state. Operators write it without holding the job's mutex.
 //!
-//! A run must not start if the job was paused since its client read the control. But ZooKeeper cannot make a transaction depend on a
-//! node being absent, and the control usually is. So the version of the history stands for both nodes: every start writes the history
-//! anyway, and earlier releases pay no attention to its version.
+//! A run must not start if the job was paused after its client read the control node. But that node usually does not exist, and
+//! ZooKeeper cannot make a transaction conditional on a node's absence. So every change of the control node also writes the
+//! history node, whose version then guards both. Every start of a run writes the history anyway, and earlier releases ignore its
+//! version.
 //!
 //! 1. Read the history, and then the control.
 //! 2. Write both in one transaction, on the condition of their versions. An empty control is deleted.
@@ -20,24 +21,26 @@ use super::record::Record;
 use crate::error::Result;
 use crate::session::{BatchedLink, Entry, Fault, NodeMode, Refusal, Write};
 
-/// The control as it was read or written last, with the versions that the next write depends on. A missing node has none.
+/// The control state as last read or written, with the node versions that the next write is conditional on. A version is `None`
+/// if its node is missing.
 #[derive(Clone, Debug)]
 pub(super) struct ControlNode {
     pub(super) control: Control,
     version: Option<i32>,
     pub(super) history_version: Option<i32>,
-    /// Running a job takes no permission to delete in its directory. Without it, an empty control stays.
+    /// `false` once the server has refused to delete the control node. Running a job must work without the delete permission, so
+    /// an empty control state is then written instead.
     may_delete: bool,
 }
 
-/// The data of step 2.
+/// A new control state, with the encoded data for the control and history nodes (step 2).
 pub(super) struct ControlChange {
     next: Control,
     data: Vec<u8>,
     history: Vec<u8>,
 }
 
-/// What a client without the mutex knows when it changes the control.
+/// The job's state as [`update`] has read it, from which the caller computes the new control state.
 pub(super) struct Found {
     pub(super) control: Control,
     /// `false` if none of a job's nodes exists.
@@ -59,7 +62,7 @@ impl ControlNode {
         ControlNode { control, version, history_version, may_delete: true }
     }
 
-    /// Returns the transaction of step 2.
+    /// Returns the conditional writes of the history and control nodes that apply `change` (step 2).
     pub(super) fn writes<'a>(&self, nodes: &'a Nodes, change: &'a ControlChange) -> Vec<Write<'a>> {
         let put = |path, data, version| match version {
             Some(_) => Write::Set { path, data, version },
@@ -86,7 +89,8 @@ impl ControlNode {
         self.control.clone_from(&change.next);
     }
 
-    /// Notes a refusal other than a conflict. Returns whether to try again, without the delete that may have caused it.
+    /// Handles a refusal that is not a version conflict. If the transaction included a delete, which an ACL may forbid, disables
+    /// the delete and returns `true` so that the caller retries.
     pub(super) fn note_refused(&mut self, change: &ControlChange) -> bool {
         self.deletes(change) && std::mem::take(&mut self.may_delete)
     }
@@ -130,7 +134,8 @@ pub(super) async fn update(
             ControlChange::new(next, history.map_or_else(|| History::default().encode(), |it| it.data));
         let mut writes = node.writes(nodes, &change);
         if node.history_version.is_none() && node.deletes(&change) {
-            // A job that was forgotten leaves no nodes.
+            // The history node is created here only to detect conflicts. Delete it again, so that a forgotten job leaves no nodes
+            // behind.
             writes.push(Write::Delete { path: nodes.history.as_str(), version: None });
         }
         let writes = &writes;
@@ -149,7 +154,8 @@ pub(super) async fn update(
     }
 }
 
-/// Does step 1. The record follows the control, so that a trigger that has gone shows as a new run.
+/// Reads the job's four nodes after a quorum sync (step 1). The record is read after the control node, so that if a run has
+/// consumed a trigger, the record shows that run.
 async fn read(nodes: &Nodes, link: Arc<BatchedLink>) -> Result<[Option<Entry>; 4], Fault> {
     let [history, control, record, adoptions] =
         [&nodes.history, &nodes.control, &nodes.record, &nodes.adoptions].map(|node| link.get(node.as_str()));

@@ -16,12 +16,14 @@ use crate::locks::Guard;
 use crate::work::running::Running;
 
 impl Call {
-    /// Does steps 3 and 4. Returns `None` if an operator has changed the job meanwhile.
+    /// Decides under the mutex whether a run is due, and if so records its start (steps 3 and 4). Returns `None` if an operator
+    /// has changed the job meanwhile.
     pub(super) async fn decide(&mut self, guard: Guard) -> Result<Option<Answer>> {
         guard.set_in_use(false);
         guard.hold()?.held_node().set_independent(true);
         let (mut node, mut stored) = self.read_as_holder(&guard).await?;
-        // Measured before the write: its reply may be late, and the call must not seem to belong to the period before.
+        // Measure the wait before the write. It is subtracted from the write's timestamp below, so including a slow response
+        // would date the call too early, possibly in the previous period.
         let waited = self.asked.elapsed();
         let now = loop {
             match node.write(stored.record.as_ref()).await? {
@@ -35,7 +37,8 @@ impl Call {
         let noted = self.policy.note_failure(stored.record.as_ref(), control, waited > DECIDING_LIMIT, now);
         let is_newly_failed = std::mem::replace(control, noted.clone()) != noted;
         let (Some(why), unwritten) = self.assess(&stored, now).await? else {
-            // A new leader's clock may be behind, and a run must not seem to begin before its time.
+            // Don't date the run before the call. A new leader's clock may be behind, and the run would then seem to precede its
+            // scheduled time.
             let start = self.plan(stored, asked, now.max(asked));
             return Ok(self.start(guard, node, start).await?.map(Ok));
         };
@@ -56,7 +59,8 @@ impl Call {
         Ok(Some(Err(self.skip(why, stored.record, noted))))
     }
 
-    /// Reads the job, after taking back a start that this call has recorded without running the job.
+    /// Reads the job's state while holding the mutex. If this call has earlier recorded a start without running the job, undoes
+    /// that first.
     async fn read_as_holder(&mut self, guard: &Guard) -> Result<(RecordNode, Stored)> {
         loop {
             let stored = self.nodes.stored_for_holder().await?;
@@ -72,7 +76,7 @@ impl Call {
         }
     }
 
-    /// Returns what step 4 writes.
+    /// Builds the record, history and control state that mark the start of a run (step 4).
     fn plan(&mut self, stored: Stored, asked: i64, now: i64) -> Start {
         let (last, last_control) = (stored.record, stored.control_node.control);
         if last.as_ref().is_some_and(|last| self.policy.rule.is_from_future(last, now)) {
@@ -92,13 +96,14 @@ impl Call {
         Start { record, history, control, last, last_control }
     }
 
-    /// Does step 4, in a task that outlives the call.
+    /// Records the start of the run (step 4). The write runs in its own task, so that it can be undone even if the call is
+    /// cancelled.
     async fn start(&mut self, guard: Guard, node: RecordNode, start: Start) -> Result<Option<OnceRun>> {
         self.nodes.context.shared::<Running>().check_open()?;
         self.unused = Some(start.clone());
         let (sender, started) = oneshot::channel();
         let starting = self.nodes.context.spawn(async move {
-            // A turn that nobody receives withdraws itself.
+            // If the call was cancelled, the send fails and drops the `OnceRun`, which undoes the recorded start.
             drop(sender.send(OnceRun::record(guard, node, start).await));
         });
         starting.ok_or_else(Error::forked)?;

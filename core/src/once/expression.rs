@@ -1,4 +1,4 @@
-//! Cron expressions, and the dialects that they are copied from.
+//! Parses cron expressions, and handles the differences between the dialects of crontab, Quartz and Spring.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -14,10 +14,11 @@ use crate::util::debug::debug_fields;
 
 const MAX_BYTES: usize = 1000;
 
-/// A cron expression that names at least one time.
+/// A valid cron expression, which matches at least one time.
 #[derive(Clone)]
 pub(super) struct Expression {
-    /// In croner's dialect, so that every release reads the stored text alike.
+    /// The expression, translated to the dialect of the croner crate. This form is stored, so that every release interprets it
+    /// the same way.
     pub(super) text: Arc<str>,
     pub(super) cron: Arc<Cron>,
 }
@@ -45,10 +46,12 @@ impl Expression {
                 }))
             })
         };
-        // croner's own rules look at the spelling. `All` forces fixed times, and `SingleValue` an interval if there are several.
+        // Decide here how the job behaves at a daylight saving change, because croner would decide by how the expression is
+        // spelled. `All` makes croner treat the times as fixed. `SingleValue` makes it treat several times as an interval.
         let fixed = parse(FixedTimeRule::All)?;
         let cron = if is_interval(&fixed) { parse(FixedTimeRule::SingleValue)? } else { fixed };
-        // The search for a time ends with the year 5000. Leap years and weekdays have repeated within 40 years.
+        // Check that the expression ever matches. croner searches up to the year 5000, so starting in 4950 keeps the search
+        // short. That is enough, because the combinations of leap days and weekdays repeat within 40 years.
         match cron.find_next_occurrence(&jiff::civil::date(4950, 1, 1).at(0, 0, 0, 0), true) {
             Ok(_) => Ok(Expression { text: text.into(), cron: Arc::new(cron) }),
             Err(_) => Err(refuse("names no day that exists".into())),
@@ -83,24 +86,29 @@ pub fn schedule_ambiguity(expression: &str) -> Option<String> {
     Expression::parse(expression).ok()?.ambiguity()
 }
 
-/// Returns whether the job follows the clock when daylight saving time changes, instead of running once for each time of day.
+/// Returns whether the expression describes an interval, such as "every 15 minutes", rather than fixed times of day. At a
+/// daylight saving change, an interval keeps its length, while each fixed time still runs exactly once.
 ///
-/// Vixie cron asks whether the minutes or the hours start with a star. We ask whether they could be written that way.
+/// Vixie cron decides this by whether the minute or hour field starts with a star. This function checks whether the field could
+/// be written with a star, so that equivalent spellings behave alike.
 fn is_interval(cron: &Cron) -> bool {
     let is_star = |values: Vec<u16>, end: u16| match values[..] {
         [0, step, _, ..] | [0, step @ 30] => values.into_iter().eq((0..end).step_by(step.into())),
-        // Any other pair, such as midnight and noon, is two fixed times.
+        // Any other values are fixed times. That includes pairs such as midnight and noon, although they could be written as
+        // `*/12`.
         _ => false,
     };
     let times = &cron.pattern;
     let hours = times.hours.values();
-    // A job in isolated hours would lose all the runs of an hour that is skipped, with none soon after.
+    // Treat repeating minutes or seconds as an interval only if the job runs in consecutive hours. Otherwise a job like
+    // `*/30 2 * * *` would lose all its runs on the day when that hour is skipped.
     let spans_hours = hours.windows(2).any(|pair| pair[0] + 1 == pair[1]);
     is_star(hours, 24)
         || spans_hours && (is_star(times.minutes.values(), 60) || is_star(times.seconds.values(), 60))
 }
 
-/// Spells out what croner would refuse, or read differently from a crontab.
+/// Rewrites the crontab syntax that croner would reject or interpret differently. For example, the minutes `5/10` become
+/// `5-59/10`.
 fn translate(text: &str) -> String {
     let mut fields: Vec<_> = text.split_whitespace().map(str::to_owned).collect();
     for (field, max) in fields.iter_mut().rev().zip(FIELDS.iter().rev().map(|field| field.last)) {
@@ -112,7 +120,7 @@ fn translate(text: &str) -> String {
         };
         *field = field.split(',').map(with_range).collect::<Vec<_>>().join(",");
     }
-    // In a crontab, both day fields must match if one of them starts with a star.
+    // In a crontab, both day fields must match if one of them starts with a star. croner needs a `+` before the weekday for that.
     if let [_, _, day, _, weekday] = &mut fields[..]
         && (day.starts_with('*') || weekday.starts_with('*'))
         && is_restricted(day)
@@ -128,7 +136,8 @@ fn is_restricted(field: &str) -> bool {
     !matches!(field, "*" | "?")
 }
 
-/// Replaces the numbers of weekdays by their names. Returns `None` if a dialect that starts at `sunday` lacks one of them.
+/// Replaces weekday numbers with names, in a dialect where Sunday has the number `sunday`. Returns `None` if a number is out of
+/// range.
 fn with_names(field: &str, sunday: usize) -> Option<String> {
     const NAMES: [&str; 8] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"];
     let named = |item: &str| {
@@ -142,7 +151,8 @@ fn with_names(field: &str, sunday: usize) -> Option<String> {
     Some(field.split(',').map(named).collect::<Option<Vec<_>>>()?.join(","))
 }
 
-/// The advice that a client has logged. A program may create its job anew for every call.
+/// The expressions that this client has already warned about, so that a program that recreates its job for every call is warned
+/// only once.
 #[derive(Debug, Default)]
 pub(super) struct Warnings(Mutex<BTreeSet<Arc<str>>>);
 

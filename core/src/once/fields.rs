@@ -21,7 +21,8 @@ pub(super) const FIELDS: [Field; 6] = [
     Field { name: "weekday", first: 0, last: 6, names: WEEKDAYS, example: "MON-FRI" },
 ];
 
-/// Names the first invalid field, and a spelling that works. Finds it by passing `is_valid` one field at a time, among stars.
+/// Returns a message that names the first invalid field and suggests a valid spelling. To find the field, each one is passed to
+/// `is_valid` with all other fields set to `*`.
 pub(super) fn explain(expression: &str, is_valid: impl Fn(&str) -> bool) -> Option<String> {
     let texts: Vec<_> = expression.split_whitespace().collect();
     let omitted = FIELDS.len().checked_sub(texts.len()).filter(|omitted| *omitted <= 1)?;

@@ -43,7 +43,7 @@ impl Once {
         if let Some(Err(_)) = result {
             let _logged = run.guard().release().timeout(RELEASE_TIMEOUT).await;
         } else {
-            // Without a result the lock is lost, and this says so.
+            // `result` is `None` only if the lock was lost. In that case `succeed` fails with `LOCK_LOST`.
             run.succeed().await?;
         }
         result.transpose()

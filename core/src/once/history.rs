@@ -1,7 +1,7 @@
-//! The history of a job: what its status tells, and its record does not.
+//! A job's history: the last success, the last failure and the schedule, which `status` reports but the record does not contain.
 //!
-//! It has a node beside the record, which clients of `once 1` without a history go on reading and writing. It is written together
-//! with the record. Only its schedule affects whether a run is due. Without a record it says nothing.
+//! The history has its own node, so that releases that do not know it can still read and write the record. Both nodes are written
+//! together. Only the history's schedule affects whether a run is due. If there is no record, the history is ignored.
 
 use super::record::{Progress, Record};
 use crate::error::Result;
@@ -12,7 +12,7 @@ use crate::format::{Format, Spelling};
 pub(super) struct History {
     /// The beginning of the last run that succeeded.
     pub(super) succeeded: Option<i64>,
-    /// The duration of that run, unless its client wrote no history.
+    /// The duration of the last successful run. `None` if it was run by a release that writes no history.
     pub(super) duration: Option<i64>,
     /// The beginning of the last run that failed.
     pub(super) failed: Option<i64>,

@@ -5,7 +5,7 @@ use sha2::{Digest, Sha256};
 use crate::error::Result;
 use crate::path::{ZnodePath, percent_encoded};
 
-/// The length above which an escaped key is no help to a reader.
+/// A key whose escaped form is longer than this is hashed instead, because such a name would be unreadable anyway.
 const MAX_ESCAPED_LEN: usize = 200;
 
 /// Returns the directory of the key: `key=KEY` if that is a valid name, or else `key%` and the key with percent-encoding, or else

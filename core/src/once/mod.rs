@@ -3,13 +3,13 @@
 //! | file | content |
 //! | --- | --- |
 //! | `options.rs` | the options of a job |
-//! | `begin.rs`, `decide.rs`, `skip.rs` | the algorithm, its steps under the mutex, and its answer to those that do not run |
+//! | `begin.rs`, `decide.rs`, `skip.rs` | the algorithm, its steps under the mutex, and the reasons for skipping a run |
 //! | `run.rs` | the turn to run the job, and its end |
-//! | `function.rs`, `serve.rs`, `watch.rs` | a function as the job, for one run or for all |
+//! | `function.rs`, `serve.rs`, `watch.rs` | running a function as the job, once or on its schedule |
 //! | `operator.rs` | pause, resume, trigger and forget |
 //! | `status.rs` | the past and the next run |
 //! | `policy.rs`, `recurrence.rs`, `schedule.rs`, `expression.rs`, `fields.rs` | when a run is due |
-//! | `nodes.rs`, `record_node.rs`, `control_node.rs` | the requests without the mutex, the writes under it, and those of the control |
+//! | `nodes.rs`, `record_node.rs`, `control_node.rs` | requests without the mutex, writes of the record, writes of the control node |
 //! | `record.rs`, `history.rs`, `adoptions.rs`, `control.rs`, `key.rs` | what is stored |
 
 mod adoptions;
@@ -240,7 +240,7 @@ impl Once {
             let (nodes, policy) = self.nodes()?;
             let mutex = self.mutex(&nodes);
             let (runtime, counted) = (nodes.context.runtime().clone(), self.counted);
-            // The span of the mutex is then a child of the caller's.
+            // Capture the caller's span, so that the mutex's span becomes its child although it is created in another task.
             let span = tracing::Span::current();
             nodes.context.shared::<Running>().nest_job();
             let delay = ClosedDelay::new(&nodes.context);
@@ -266,7 +266,7 @@ impl Once {
                     run.deliver();
                 }
             });
-            // A run is counted at its end.
+            // Count only errors here. A run that starts is counted when it ends.
             Ok(asking.counted(&self.instruments, |counts, outcome| {
                 if outcome.is_err() {
                     counts.count_run(Run::Error);
@@ -317,8 +317,8 @@ impl Once {
     }
 }
 
-/// Returns the deadline for what a call asks the servers. A call that tries once waits for a quarter of the session timeout: that makes up
-/// for a lost reply, but does not wait for the end of an outage.
+/// Returns the deadline for a call's requests. A call with a timeout of 0 gets a quarter of the session timeout, which is enough
+/// to recover from a lost response but does not wait out an outage.
 fn bounded(deadline: Deadline, context: &Context) -> Deadline {
     deadline.once_within(context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT)
 }

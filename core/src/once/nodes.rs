@@ -1,4 +1,4 @@
-//! The nodes of a job, and the requests that need no mutex. Each is repeated until it is answered.
+//! The paths of a job's nodes, and the requests that do not need the job's mutex. Each request is retried until a server answers.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub(crate) const ADOPTIONS: &str = "record.schedules";
 /// The name of the node of the [`Control`].
 pub(crate) const CONTROL: &str = "record.control";
 
-/// The pause before a record that a sweep has pinned is deleted again.
+/// The delay before retrying to delete a record that has a sweep's temporary child, `SWEEP_PIN`.
 const PINNED_PAUSE: Duration = Duration::from_millis(50);
 
 /// The nodes below the directory of a job.
@@ -72,7 +72,8 @@ impl Nodes {
         }
     }
 
-    /// Reads the record's node as of some time after all that this client sent over earlier connections has taken effect or never will.
+    /// Reads the record's node after a quorum sync. The result therefore shows whether a write on an earlier connection was
+    /// applied.
     pub(super) async fn entry(&self) -> Result<Option<Entry>> {
         self.request(
             "reading",
@@ -81,10 +82,11 @@ impl Nodes {
         .await
     }
 
-    /// Reads the record and the control in one round trip. With `is_timed` it returns the leader's time too, if there is a record and
-    /// the client may write below it.
+    /// Reads the record and the control node in one round trip. If `is_timed` is set, also returns the leader's time, provided
+    /// that the record exists and this client may create a child under it.
     ///
-    /// Without the mutex, the control is read before the record. A trigger then shows in one of them, even if its run starts in between.
+    /// The control node is read first, so that a trigger cannot be missed. Either it is still in the control node, or the run
+    /// that consumed it is in the record.
     pub(super) async fn record(&self, is_timed: bool) -> Result<(Stored, Option<i64>)> {
         let read = |link: Arc<BatchedLink>| async move {
             let reads = join(link.get(self.control.as_str()), link.get(self.record.as_str()));
@@ -108,8 +110,9 @@ impl Nodes {
         Ok((self.decode_stored(entries)?, now))
     }
 
-    /// Like [`stored`](Nodes::stored) in one request, for the holder of the mutex. The server that granted it knows the writes of all
-    /// earlier holders, so only a new link needs a quorum sync. A control that is out of date gets the holder's start refused.
+    /// Like [`stored`](Nodes::stored), but in a single request, for the holder of the job's mutex. The server that granted the
+    /// mutex has seen the writes of all earlier holders, so a quorum sync is needed only on a new link. The control node may be
+    /// stale, but then the write that starts the run is refused.
     pub(super) async fn stored_for_holder(&self) -> Result<Stored> {
         let read = |link: Arc<BatchedLink>| async move {
             let paths = [self.record.as_str(), self.history.as_str(), self.control.as_str()];
@@ -121,8 +124,8 @@ impl Nodes {
         self.decode_stored(self.request("reading", read).await?)
     }
 
-    /// Sends `reads` right behind a quorum sync, or with `is_timed` behind a probe of the leader's time. The probe is committed like a quorum sync,
-    /// also if it finds no node.
+    /// Pipelines `reads` after a quorum sync. If `is_timed` is set, a write that reveals the leader's time replaces the quorum
+    /// sync. That write goes through the quorum too, even if it fails because the record is missing.
     async fn behind_quorum_sync<T>(
         &self,
         link: &BatchedLink,
@@ -137,7 +140,7 @@ impl Nodes {
         quorum_synced.map(|()| (None, read))
     }
 
-    /// Reads the adoptions that follow a run.
+    /// Reads the schedules that clients have adopted since the run `last`.
     pub(super) async fn adoptions(&self, last: Option<&Record>) -> Result<Adoptions> {
         let path = self.adoptions.as_str();
         let entry = self.request("reading", |link| async move { found(link.get(path).await) }).await?;
@@ -148,7 +151,8 @@ impl Nodes {
             .after(last))
     }
 
-    /// Writes the adoptions if the node `holder` still has the mutex. Otherwise the next call does.
+    /// Writes the adoptions, provided that the mutex's node `holder` still exists. If it does not, the write is left to the next
+    /// call.
     pub(super) async fn write_adoptions(&self, adoptions: &Adoptions, holder: &str) -> Result<()> {
         let (path, data) = (self.adoptions.as_str(), &adoptions.encode());
         let write = |link: Arc<BatchedLink>| async move {
@@ -177,8 +181,9 @@ impl Nodes {
         Ok(names.await?.is_some_and(|names| names.iter().any(|name| name != SWEEP_PIN)))
     }
 
-    /// Returns the leader's time, from the record, or else from the highest node below which the client may write. The nearest one may be
-    /// the placeholder of a deleted value, which a child would bring back.
+    /// Returns the leader's time, by creating a temporary child under the record or else under one of its ancestors. The
+    /// ancestors are tried from the root down, because the nearest one may be the placeholder of a deleted value, and giving it a
+    /// child would make that value reappear.
     pub(super) async fn time(&self) -> Result<Option<i64>> {
         let nodes: Vec<_> = [self.record.as_str(), ""].into_iter().chain(self.record.ancestors()).collect();
         for node in nodes {
@@ -190,11 +195,13 @@ impl Nodes {
         Ok(None)
     }
 
-    /// Deletes the adoptions, the record and the history, and returns the control's node. Sets `is_sent` before it sends a request.
+    /// Deletes the adoptions, the record and the history, and returns the control node's entry if there is one. Sets `is_sent`
+    /// before it sends a request.
     pub(super) async fn delete(&self, is_sent: &AtomicBool) -> Result<Option<Entry>> {
         let delete = |link: Arc<BatchedLink>| async move {
             is_sent.store(true, Ordering::Relaxed);
-            // The history goes last, because that wakes the replicas that serve the job.
+            // Delete the history last, because its deletion wakes the `serve` loops (`watch.rs`), which must then find the record
+            // gone.
             let [adoptions, record, history] =
                 [&self.adoptions, &self.record, &self.history].map(|node| link.delete(node.as_str()));
             let (control, adoptions, record, history) =
@@ -240,7 +247,8 @@ impl Nodes {
     }
 }
 
-/// Returns the leader's time, by a transaction that leaves nothing below `node`. Returns `None` if the server refuses it.
+/// Returns the leader's time, from a transaction that creates and deletes a child of `node`. Returns `None` if the server refuses
+/// it.
 async fn time_below(link: &BatchedLink, node: &str) -> Result<Option<i64>, Fault> {
     match link.multi(&time_probe(&format!("{node}/_zkcoord-time"))).await.map_err(|fault| fault.fault) {
         Ok(written) => Ok(first_set(&written).map(|(_, mtime)| mtime)),

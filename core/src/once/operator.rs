@@ -80,7 +80,8 @@ impl Once {
     /// ```
     pub fn trigger(&self) -> Op<()> {
         self.operate("triggered", |nodes, is_sent| async move {
-            // A run that has started since this call began satisfies it, whether or not the lost write was applied.
+            // When retrying after a lost response, don't trigger again if a run has started meanwhile. That run satisfies this
+            // call, whether or not the lost write was applied.
             change_job(&nodes, &is_sent, |found| Control {
                 is_triggered: found.control.is_triggered || !found.has_started_since_lost_reply,
                 ..found.control
@@ -108,11 +109,12 @@ impl Once {
     pub fn forget(&self) -> Op<()> {
         self.operate("forgotten", |nodes, is_sent| async move {
             let Some(entry) = nodes.delete(&is_sent).await? else { return Ok(()) };
-            // Forgetting is also the remedy for a node that cannot be read.
+            // Delete a control node that cannot be decoded, so that `forget` also repairs a corrupt job.
             if nodes.decode_control(Some(&entry)).is_err() {
                 return nodes.delete_control().await;
             }
-            // A replica may have started the next run already, and its attempt counts.
+            // Clear the control state, unless the job is paused or has a record again. A new record means that another client has
+            // already started the next run, whose attempt must stay counted.
             control_node::update(&nodes, &is_sent, |Found { control, has_run, .. }| {
                 Ok(if has_run || control.pause.is_some() { control } else { Control::default() })
             })
@@ -120,7 +122,8 @@ impl Once {
         })
     }
 
-    /// Returns an operation that changes the job's nodes. `change` sets the flag before it sends a write.
+    /// Builds an operation that runs `change` on the job's nodes. `change` must set its `AtomicBool` before it sends a write, so
+    /// that a later timeout is reported as `INDETERMINATE`.
     fn operate<F>(
         &self,
         outcome: &'static str,
@@ -150,7 +153,8 @@ impl Once {
     }
 }
 
-/// Changes the control of a job that exists, so that a misspelt path does not pass for a job that is now paused.
+/// Changes the job's control state. Fails if no job exists at the path, so that pausing a misspelt path does not appear to
+/// succeed.
 async fn change_job(nodes: &Nodes, is_sent: &AtomicBool, change: impl Fn(Found) -> Control) -> Result<()> {
     const NO_JOB: &str = "no job has been run or served there; check the spelling, the chroot and the key";
     control_node::update(nodes, is_sent, |found| match found.is_job {

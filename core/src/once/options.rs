@@ -45,8 +45,8 @@ impl Counted {
 }
 
 impl Once {
-    /// Lets a call shortly before a scheduled time wait for it, however short its timeout is. For the command, which cron may not start
-    /// again for a month.
+    /// Lets a call shortly before a scheduled time wait for it, however short its timeout is. The command line uses this, because
+    /// cron may not start it again for a month.
     #[doc(hidden)]
     #[must_use]
     pub fn asking_once(mut self) -> Once {
@@ -218,7 +218,8 @@ impl Once {
         self.accept::<()>(Err(Error::invalid_argument(argument, value, problem)));
     }
 
-    /// Returns the value of an option. Keeps its error for the operations, unless there is an earlier one.
+    /// Unwraps a validated option. On an error, returns `None` and stores the error for later operations to report, unless an
+    /// earlier error is stored.
     fn accept<T>(&mut self, option: Result<T>) -> Option<T> {
         if let (Ok(_), Err(error)) = (&self.path, &option) {
             self.path = Err(error.clone());
@@ -242,7 +243,7 @@ impl Once {
             return Err(Error::invalid_argument("max_delay", max_delay, "needs a schedule"));
         }
         let max_delay = self.max_delay.map(|max_delay| max_delay.as_millis() as i64);
-        // A run that counts from its start is never retried, so there is nothing to count.
+        // Ignore `attempts` with `Counted::Start`, because such a run is never retried.
         let attempts = self.attempts.filter(|_| self.counted == Counted::Success);
         Ok((path, Policy { max_delay, attempts, asks_once: self.asks_once, ..Policy::of(rule) }))
     }

@@ -1,7 +1,9 @@
-//! Narrows down the runs that a [`Recurrence`] calls due. Times are milliseconds since 1970, by the leader's clock.
+//! Decides whether to run a job, by applying the caller's options and the control state to its [`Recurrence`]. Times are
+//! milliseconds since 1970, by the leader's clock.
 //!
 //! - A scheduled time that is older than `max_delay` is skipped.
-//! - A new schedule counts from its adoption, which is when a client first used it. A run that the old rule owed by then is still made up.
+//! - A new schedule counts from its adoption, which is when a client first used it. If a run was already due under the old
+//!   schedule or period, it still takes place.
 //! - `serve` keeps the time itself, so it needs none of the allowances for a cron that starts the job early or late.
 //! - A trigger makes one run due, whatever else holds. Otherwise a pause stops all runs.
 //! - With a limit of attempts, a failed run is retried after a back-off, and after the last attempt not until the next time.
@@ -14,7 +16,7 @@ use super::schedule::Schedule;
 use super::skip::SkipReason;
 use crate::util::time::Instant;
 
-/// The back-off after the first attempt, and the longest one. They are those of a Kubernetes Job.
+/// The back-off after the first failed attempt and the maximum back-off, in milliseconds. Kubernetes Jobs use the same values.
 const FIRST_BACKOFF: i64 = 10_000;
 const MAX_BACKOFF: i64 = 360_000;
 
@@ -24,9 +26,10 @@ pub(super) struct Policy {
     pub(super) rule: Recurrence,
     pub(super) max_delay: Option<i64>,
     pub(super) attempts: Option<u32>,
-    /// The start of the `serve` that asks.
+    /// When the `serve` loop started, or `None` if the call does not come from `serve`.
     pub(super) serving_since: Option<Instant>,
-    /// Set once `serve` has seen a run. A job without one was then forgotten, and does not wait for its first time.
+    /// Set once `serve` has seen a record of a run. If the record is later missing, the job was forgotten and is due at once,
+    /// whereas a new job waits for its first scheduled time.
     pub(super) has_seen_run: bool,
     /// The caller will not ask again, so its timeout is extended to reach a scheduled time.
     pub(super) asks_once: bool,
@@ -45,7 +48,8 @@ impl Policy {
         }
     }
 
-    /// Returns the caller's schedule, encoded, unless the last run had the same one, or no rule at all.
+    /// Returns the caller's encoded schedule if it is new: the job has never run, or its last run used a period or a different
+    /// schedule.
     pub(super) fn new_schedule(&self, last: Option<&Record>, history: &History) -> Option<String> {
         let own = self.rule.schedule().map(Schedule::encode)?;
         let differs =
@@ -53,11 +57,12 @@ impl Policy {
         last.is_none_or(differs).then_some(own)
     }
 
-    /// Returns when the caller adopted its schedule, given the time of its call on both clocks.
+    /// Returns when the caller adopted its schedule. `asked` and `instant` are the time of the call on the leader's clock and on
+    /// this machine's.
     pub(super) fn adopted_at(&self, asked: i64, instant: Instant) -> i64 {
         match self.serving_since {
             Some(since) => asked - instant.saturating_duration_since(since).as_millis() as i64,
-            // A cron makes its first call just after a scheduled time.
+            // Backdate the adoption a little. cron starts the program just after a scheduled time, and that time must count.
             None => {
                 asked
                     - self.rule.schedule().and_then(|schedule| schedule.interval(asked)).map_or(0, tolerance)
@@ -65,7 +70,8 @@ impl Policy {
         }
     }
 
-    /// Returns whether a call made at `asked` runs the job, if nobody is running it at `now`. Only times after the [`cutoff`] count.
+    /// Returns whether a run is due for a call made at `asked`, assuming that no client is running the job at `now`. Scheduled
+    /// times up to the [`cutoff`] are ignored.
     pub(super) fn is_due(&self, last: Option<&Record>, cutoff: Option<i64>, asked: i64, now: i64) -> bool {
         let has_come = |time: Option<i64>| time.is_some_and(|time| time <= asked);
         let counts =
@@ -80,8 +86,8 @@ impl Policy {
         }
     }
 
-    /// Returns why the caller does not run the job if nobody else is running it, or `None` if it does. `is_due` is the result of
-    /// [`is_due`](Policy::is_due).
+    /// Returns the reason to skip the job, or `None` if the caller should run it. Assumes that no other client is running it.
+    /// `is_due` is the result of [`is_due`](Policy::is_due).
     pub(super) fn skip(
         &self,
         is_due: bool,
@@ -100,7 +106,7 @@ impl Policy {
         }
     }
 
-    /// Like [`skip`](Policy::skip) without the leader's time. Returns `None` also if the answer depends on that.
+    /// Like [`skip`](Policy::skip), for when the leader's time is unknown. Also returns `None` if the answer depends on the time.
     pub(super) fn skip_at_any_time(&self, last: Option<&Record>, control: &Control) -> Option<SkipReason> {
         if self.rule.is_timed() {
             return self.skip(true, None, control, 0, 0);
@@ -123,10 +129,12 @@ impl Policy {
         match last.filter(|last| self.rule.is_timed() && !self.rule.is_from_future(last, now)) {
             Some(last) if self.is_same_time(last, asked, now) => {
                 record.scheduled = last.scheduled(every);
-                // A new leader's clock may be behind. The time of this run must not come again, and `began` tells runs apart.
+                // Keep `began` strictly increasing, even if a new leader's clock is behind. It identifies the run, and moving it
+                // back could make the same scheduled time due again.
                 record.began = record.began.max(last.began + 1);
             }
-            // The hour of a period follows a cron that starts the job late. It must not follow a trigger, or the end of a pause.
+            // Advance the scheduled time by whole periods. It normally shifts to follow a cron that starts the job late, but a
+            // triggered run, or one that `serve` starts after a pause, must not shift it.
             Some(last) if every > 0 && (control.is_triggered || self.serving_since.is_some()) => {
                 let before = last.scheduled(every);
                 record.scheduled = before + ((asked - before) / every).max(1) * every;
@@ -139,9 +147,11 @@ impl Policy {
         (record, Control { is_triggered: false, ..control.with_attempts(attempts) })
     }
 
-    /// Returns the control with the time at which the last run failed, unless it has one. Only the holder of the mutex knows that a
-    /// run has failed, and only one that has `waited` for the run or serves the job knows when. For a call that cron makes an hour
-    /// later, the back-off counts from the start of the run.
+    /// Returns `control` with the failure time of the last run filled in, if it was missing. Call this while holding the mutex,
+    /// which proves that an unfinished run has failed.
+    ///
+    /// A caller that has `waited` for the run, or that serves the job, sees the failure as it happens and uses `now`. Any other
+    /// caller, such as cron an hour later, uses the start of the run, so the back-off counts from there.
     pub(super) fn note_failure(
         &self,
         last: Option<&Record>,
@@ -158,7 +168,7 @@ impl Policy {
         }
     }
 
-    /// Returns the attempts that have been made for the scheduled time, period or key that a run would be for now.
+    /// Returns the attempts made so far for the current scheduled time, period or key.
     fn attempts_so_far(
         &self,
         last: Option<&Record>,
@@ -189,7 +199,8 @@ impl Policy {
         })
     }
 
-    /// Returns the time at which to ask again after a call made at `asked` was skipped, unless only an operator can change that.
+    /// Returns when to check the job again after a call made at `asked` was skipped. Returns `None` if only an operator can make
+    /// it due, as when it is paused.
     pub(super) fn next_call_after(
         &self,
         why: SkipReason,
@@ -213,7 +224,8 @@ impl Policy {
     }
 }
 
-/// Returns the time from which the next attempt may start. A failure that was noted by a wrong clock delays nothing.
+/// Returns the earliest time for the next attempt. If the recorded failure lies far in the future, a wrong clock wrote it, and no
+/// back-off applies.
 pub(super) fn retry_time(attempts: Attempts, now: i64) -> i64 {
     let is_from_future = attempts.failed.unwrap_or(attempts.run) > now + MAX_CLOCK_DIFFERENCE;
     if is_from_future || attempts.count == 0 { now } else { backoff_end(attempts) }
@@ -224,7 +236,8 @@ fn backoff_end(attempts: Attempts) -> i64 {
     attempts.failed.unwrap_or(attempts.run).saturating_add(backoff.min(MAX_BACKOFF))
 }
 
-/// Returns the time up to which the times of a new schedule are not missed runs, or `None` if the old rule owed a run.
+/// Returns the cutoff for a newly adopted schedule: its times up to the cutoff do not count as missed runs. Returns `None` if a
+/// run was already due under the old schedule or period, so that the job still catches up.
 pub(super) fn cutoff(last: Option<&Record>, history: &History, adopted: i64) -> Option<i64> {
     let Some(last) = last else { return Some(adopted) };
     let owed = Recurrence::of(last, history).ok().and_then(|old| old.next(last));

@@ -1,4 +1,4 @@
-//! The property of the bytes of a job's record and of the nodes beside it; see `parsers/`.
+//! The property test for parsing a job's record, history, adoptions and control state; see `parsers/`.
 
 use std::sync::LazyLock;
 
@@ -72,7 +72,7 @@ fn check_history(data: &[u8]) -> Result<()> {
     Ok(())
 }
 
-/// Decides as a client does that finds this record. The record of its own run must be readable.
+/// Runs a client's decision logic on the record `last`, and checks that the record that it would write can be decoded again.
 fn use_record(recurrence: &Recurrence, last: &Record) {
     let _next = recurrence.next(last);
     if recurrence.is_due(last, NOW, NOW + 1) {

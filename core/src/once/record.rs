@@ -9,15 +9,15 @@ use crate::format::{Format, Spelling};
 /// The stage that a run has reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Progress {
-    /// It runs, and counts only if it succeeds.
+    /// The run has started, and counts only if it succeeds (`Counted::Success`).
     Running,
-    /// It has started, and counts.
+    /// The run has started, and counts even if it fails (`Counted::Start`).
     Started,
-    /// It has succeeded.
+    /// The run has succeeded.
     Done,
 }
 
-/// A run. Times are milliseconds since 1970, by the leader's clock.
+/// The record of a job's most recent run. Times are milliseconds since 1970, by the leader's clock.
 ///
 /// Each run belongs to the period around a scheduled time, such as 2:00 each day. The period begins a quarter of its length before that
 /// time, because a start may be early. A run that makes up for a failed or missed one late in its period does not move the next one.
@@ -27,7 +27,7 @@ pub(crate) struct Record {
     pub(crate) began: i64,
     /// The scheduled time of the run's period.
     pub(super) scheduled: i64,
-    /// The length of the period; 0 without one.
+    /// The length of the period, or 0 if the job has no period.
     pub(super) every: i64,
     /// The identity of the client that runs it.
     pub(crate) by: String,
@@ -39,24 +39,27 @@ pub(super) fn scheduled(last: Option<&Record>, asked: i64, every: i64) -> i64 {
     let before = last.scheduled(every);
     let periods = (asked - before + every / 4).div_euclid(every);
     if periods < 1 {
-        // The last run failed, and this one makes up for it.
+        // The call is still in the last run's period, as when it retries a failed run, so keep that run's scheduled time.
         return before;
     }
     let time = before + periods * every;
     if asked < time {
-        // Early starts do not move the schedule, or a client that asks all the time would run the job too often. If that left out a
-        // period, the job's hour has changed.
+        // Keep the schedule for an early start, or a client that asks constantly would run the job too often. But if a whole
+        // period was skipped as well, assume that the job has moved to another time of day, and restart the schedule from this
+        // call.
         return if periods == 1 { time } else { asked };
     }
-    // A single late start makes up for a missed run, and does not move the schedule. If the last run began at this hour too, the job's
-    // hour may have changed, and the schedule follows step by step.
+    // Shift the schedule by an eighth of a period if the last run began at about the same point in its period, because the job
+    // may have moved to a later time. A single late start only makes up for a missed run, so it gets no such shift.
     let is_regular = (asked - last.began + every / 8).rem_euclid(every) <= every / 4;
     let step = if is_regular { every / 8 } else { 0 };
-    // The other hosts that start the job about now must not reach the next period.
+    // Keep the scheduled time within 5/8 of a period before this call. The next period begins at 3/4, and other hosts that ask a
+    // moment later must not fall into it and run the job again.
     (time + step).max(asked - every / 8 * 5).min(asked)
 }
 
-/// Converts a stored time. That of a damaged record is moved into the years that all languages can show.
+/// Converts a stored time to a `SystemTime`. It is clamped to the years 1970 to 9000, so that every binding can represent the
+/// time of a corrupt record.
 pub(super) fn system_time(millis: i64) -> SystemTime {
     const YEAR_9000: i64 = 221_845_392_000_000;
     SystemTime::UNIX_EPOCH + Duration::from_millis(millis.clamp(0, YEAR_9000) as u64)
@@ -67,17 +70,20 @@ impl Record {
 
     /// Returns whether a client that asked for the mutex at `asked`, and now holds it, has to run the job.
     pub(super) fn is_due(&self, asked: i64, every: i64) -> bool {
-        // The client of a run that has not ended died, or failed: the mutex is free.
+        // The caller holds the mutex, so a run that is still marked as running has failed or its client has died. It is due
+        // again.
         self.progress == Progress::Running
             || (every > 0 && asked >= self.scheduled(every) + every - every / 4)
     }
 
-    /// Returns whether the leader's clock was so far ahead that the record says nothing about the present.
+    /// Returns whether the run began at least one period in the future. A wrong clock wrote such a record, so it must not delay
+    /// the job.
     pub(super) fn is_from_future(&self, now: i64, every: i64) -> bool {
         every > 0 && self.began - now >= every
     }
 
-    /// Returns the scheduled time if the period is now `every`. A schedule with another period says nothing about this one.
+    /// Returns the run's scheduled time, for a job whose period is now `every`. If the run used a different period, its scheduled
+    /// time is meaningless, so its start time is returned instead.
     pub(super) fn scheduled(&self, every: i64) -> i64 {
         if self.every == every { self.scheduled } else { self.began }
     }
@@ -118,7 +124,7 @@ impl Record {
             "done" => Progress::Done,
             _ => return None,
         };
-        // Sums of such numbers cannot overflow.
+        // Reject very large numbers, so that later arithmetic on these times cannot overflow.
         let mut number =
             || fields.next()?.parse().ok().filter(|number: &i64| number.unsigned_abs() < 1 << 56);
         let (began, scheduled, every) = (number()?, number()?, number()?);
@@ -184,7 +190,7 @@ mod tests {
         let every_fifth: Vec<i64> = (4..100).step_by(5).collect();
         for missed in [&every_fifth[..], &[50, 51]] {
             for late in 1..18 {
-                // In these nights nobody asks, and somebody runs the job by hand so many hours later.
+                // On the `missed` days cron does not start the job, and an operator runs it `late` hours after its time.
                 let nights = crons(0..100, 0, 10 * MINUTE);
                 let nights = nights.into_iter().filter(|asked| !missed.contains(&(asked / DAY)));
                 let mut asked: Vec<_> =
@@ -220,7 +226,7 @@ mod tests {
                 .into_iter()
                 .chain(crons(0..DAYS as i64, hour, 20 * MINUTE).into_iter().skip_while(|asked| *asked < 0));
             let runs = runs(asked);
-            // The first run may be that of the first night.
+            // Don't require a run on the first night, because the initial run may already count for it.
             let by_day = per_day(&runs[1..], 0..DAYS as i64, hour - HOUR);
             assert!(by_day.iter().all(|count| *count <= 1), "{minute}: {by_day:?}");
             let left_out = by_day[1..].iter().filter(|count| **count == 0).count();
@@ -249,7 +255,7 @@ mod tests {
             let runs = runs_after(Some(done(0, scheduled, 7 * DAY)), crons(0..10, -10 * MINUTE, 20 * MINUTE));
             assert_eq!(per_day(&runs, 0..10, -HOUR), [0, 1, 1, 1, 1, 1, 1, 1, 1, 1]);
         }
-        // An hourly one does, and one that was to run once and never again.
+        // An hourly job and a one-off job become daily jobs, and a daily job becomes a one-off job.
         assert!(!done(0, 0, HOUR).is_due(10 * HOUR, DAY));
         assert!(done(0, 0, 0).is_due(DAY, DAY) && !done(0, 0, DAY).is_due(9 * DAY, 0));
     }
@@ -258,7 +264,7 @@ mod tests {
     fn a_clock_that_was_ahead_does_not_block_a_job_and_a_client_that_waited_does_not_repeat_it() {
         assert!(done(9 * DAY, 9 * DAY, DAY).is_from_future(DAY, DAY));
         assert!(!done(DAY + HOUR, DAY + HOUR, DAY).is_from_future(DAY, DAY));
-        // A client that waited for a period, because the one before it died, and for the run that made up for it.
+        // A client that asked on day 1, and got the mutex only after another client's run on day 3, must not run the job again.
         assert!(!done(3 * DAY, 3 * DAY, DAY).is_due(DAY, DAY));
     }
 

@@ -18,7 +18,7 @@ use crate::locks::Guard;
 use crate::locks::held::hold::Hold;
 use crate::session::{BatchedLink, Fault, NodeMode, Refusal, TrackedNode, Write};
 
-/// The node of a job's record, in the hands of the holder of the job's mutex.
+/// A handle through which the holder of the job's mutex writes the job's record.
 #[derive(Debug)]
 pub(super) struct RecordNode {
     pub(super) nodes: Nodes,
@@ -33,14 +33,14 @@ pub(super) struct RecordNode {
 #[derive(Clone, Copy)]
 enum Beside<'a> {
     Nothing,
-    /// The history, whatever its version is.
+    /// The history, written unconditionally.
     History(&'a [u8]),
-    /// The history and the control, unless the control has changed.
+    /// The history and the control node, on condition that neither has changed since it was read.
     Control(&'a ControlChange),
 }
 
 impl RecordNode {
-    /// Returns the node that was read as `stored` while the guard was held.
+    /// Creates the handle from the state in `stored`, which must have been read while `guard` was held.
     pub(super) fn new(nodes: Nodes, guard: &Guard, stored: &Stored) -> Result<RecordNode> {
         let lock = guard.hold()?.clone();
         Ok(RecordNode { nodes, lock, version: stored.version, control_node: stored.control_node.clone() })
@@ -62,7 +62,8 @@ impl RecordNode {
         Ok(())
     }
 
-    /// Takes back a start that has replaced the record `last` and the control `before`, unless the job was forgotten since.
+    /// Undoes the start of a run, by restoring the previous record `last` and the control state `before`. Does nothing if the job
+    /// has been forgotten since.
     ///
     /// # Errors
     /// Those of [`write`](RecordNode::write).
@@ -153,25 +154,28 @@ impl RecordNode {
                     }
                     _ => return Err(fault.fault.into_error(&format!("writing {}", path.as_str()))),
                 },
-                // The write whose reply was lost has been applied, the job was forgotten, or another program writes the node.
+                // Read the record to tell the possible causes apart: a write whose response was lost was applied, the job was
+                // forgotten, or another program has written the node.
                 (Some((Refusal::BadVersion | Refusal::NodeExists | Refusal::NoNode, _)), _)
                 | (_, Fault::Gone) => break,
                 (_, fault) => return Err(fault.into_error(&format!("writing {}", path.as_str()))),
             }
         }
-        // Step 3, and the second half of step 2.
+        // If the node has this write's data under a new version, the write whose response was lost was applied (steps 2 and 3).
         match self.nodes.entry().await? {
             Some(entry) if is_reply_lost && entry.data == data && Some(entry.version) != self.version => {
                 self.version = Some(entry.version);
                 Ok(Some(entry.mtime))
             }
-            // Step 4. If the mutex is lost too, the next write finds out.
+            // The record was deleted, so the job was forgotten (step 4). If the mutex is lost as well, the next write reports
+            // that.
             None if self.version.take().is_some() => Ok(None),
             _ => Err(lost()),
         }
     }
 
-    /// Waits for a connection. Returns `None` as soon as the mutex is lost: its node may exist for a moment, so nothing may be sent.
+    /// Waits for a connection. Returns `None` as soon as the mutex is lost, because its node may still exist for a moment and the
+    /// server would accept the write.
     async fn link(&self) -> Option<Arc<BatchedLink>> {
         let held_node = self.lock.held_node();
         tokio::select! {
@@ -181,7 +185,7 @@ impl RecordNode {
         }
     }
 
-    /// Returns the transaction of step 1.
+    /// Returns the operations that check the mutex's node and write the record, creating it if it is missing (step 1).
     fn writes<'a>(&'a self, record: &'a [u8]) -> Vec<Write<'a>> {
         let (path, mode) = (self.nodes.record.as_str(), NodeMode::Persistent);
         let mut writes = vec![Write::Check { path: self.lock.held_node().node() }];

@@ -10,7 +10,8 @@ use crate::error::Result;
 
 const MINUTE: i64 = 60_000;
 
-/// The most by which the clocks of two servers are taken to differ. A stored time that is further ahead stems from a wrong clock.
+/// The largest expected difference between the clocks of two servers. A stored time that is further in the future is attributed
+/// to a wrong clock.
 pub(super) const MAX_CLOCK_DIFFERENCE: i64 = 15 * MINUTE;
 
 /// The rule by which a job runs again.
@@ -27,7 +28,7 @@ pub(super) fn tolerance(interval: i64) -> i64 {
 }
 
 impl Recurrence {
-    /// Returns the rule of the last run.
+    /// Returns the period or schedule that the last run used.
     ///
     /// # Errors
     /// Those of [`Schedule::decode`].
@@ -78,15 +79,16 @@ impl Recurrence {
         Some((time, tolerance(interval)))
     }
 
-    /// Returns how long it is until the next time of the schedule, if a call at `now` is probably meant for that time: a cron has
-    /// started it on a host whose clock is ahead.
+    /// Returns the time until the next scheduled time, if that is so close that the call is probably meant for it. This happens
+    /// when cron starts the job on a host whose clock is ahead.
     pub(super) fn early_by(&self, now: i64) -> Option<i64> {
         let schedule = self.schedule()?;
         let early_by = schedule.next(now)? - now;
         (early_by <= MINUTE && early_by <= schedule.interval(now)? / 60).then_some(early_by)
     }
 
-    /// Returns whether the leader's clock was so far ahead that the record says nothing about the present.
+    /// Returns whether the last run began so far in the future that a wrong clock must have written the record. It must not delay
+    /// the job then.
     pub(super) fn is_from_future(&self, last: &Record, now: i64) -> bool {
         match self.schedule() {
             Some(schedule) if last.began > now => {
@@ -96,7 +98,8 @@ impl Recurrence {
         }
     }
 
-    /// Returns whether the last run began so far ahead of `now` that waiting for the time after it leaves out a run.
+    /// Returns whether the last run's start time is at least one interval after `now`, so that a run would be missed while the
+    /// clock catches up.
     pub(super) fn is_ahead(&self, last: &Record, now: i64) -> bool {
         let interval = || self.schedule().map_or(Some(self.every()), |schedule| schedule.interval(now));
         last.began > now && last.is_from_future(now, interval().unwrap_or(0))
@@ -176,7 +179,8 @@ mod tests {
         let time_of = |days: i64| {
             let midnight = at("2027-01-01T00:00Z") + days * DAY;
             match summers.iter().find(|[first, last]| (*first..=*last).contains(&midnight)) {
-                // There is no 2:30 on that day, so it is 3:00. On the last day it is the first 2:30 of two.
+                // When summer time begins, 2:30 does not exist and the job runs at 3:00. When it ends, 2:30 occurs twice and the
+                // job runs at the first.
                 Some([first, _]) if *first == midnight => midnight + HOUR,
                 Some(_) => midnight + 30 * MINUTE,
                 None => midnight + 90 * MINUTE,

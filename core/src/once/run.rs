@@ -44,9 +44,9 @@ use crate::work::running::{Kind, Registration, Running};
 /// ```
 #[must_use = "a run that is dropped has failed"]
 pub struct OnceRun {
-    /// The report keeps it too.
+    /// The guard of the job's mutex. It is shared with the task that records the end of the run.
     guard: Arc<Guard>,
-    /// Taken by the report.
+    /// The state needed to record the end of the run. `None` once `succeed` or `withdraw` has been called.
     report: ProcessBound<parking_lot::Mutex<Option<Box<Report>>>>,
 }
 
@@ -58,17 +58,17 @@ pub(super) struct Start {
     pub(super) record: Record,
     pub(super) history: History,
     pub(super) control: Control,
-    /// The record and the control that it replaces.
+    /// The previous record and control state, kept so that the start can be undone.
     pub(super) last: Option<Record>,
     pub(super) last_control: Control,
 }
 
-/// The run as the node of its mutex knows it.
+/// The details of a run that are attached to the held node of the job's mutex; see [`JobRun`].
 struct Started {
     due: Option<SystemTime>,
     attempt: Option<Attempts>,
     job: ZnodePath,
-    /// Weak, because the client keeps the node.
+    /// Weak to avoid a reference cycle: the client owns the held node, which owns this struct.
     context: Weak<Context>,
     session: Arc<Session>,
 }
@@ -78,7 +78,8 @@ impl JobRun for Started {
         self.due
     }
 
-    /// Takes the attempt back, so that deploys cannot get a job given up. That needs no mutex, which the job may release first.
+    /// Subtracts this run from the attempt count, so that restarts during deployments cannot use up a job's attempts. The write
+    /// does not depend on the mutex, because the job may already have released it.
     fn note_cut_short(&self) {
         let Some((attempt, context)) = self.attempt.zip(self.context.upgrade()) else { return };
         let (nodes, session) = (Nodes::new(context.clone(), &self.job), self.session.clone());
@@ -97,17 +98,18 @@ impl JobRun for Started {
     }
 }
 
-/// The state that the end of a run needs.
+/// The state needed to record the end of a run.
 #[derive(Debug)]
 struct Report {
     node: RecordNode,
     start: Start,
     began: BootInstant,
-    /// Set until the caller has received the turn. One that is dropped before then is withdrawn.
+    /// Set until the caller has received the `OnceRun`. If the run is dropped while this is set, its recorded start is undone.
     undelivered: Option<Registration>,
 }
 
-/// The ways in which a run ends that are written. A failure is not: it shows in a record whose mutex is free.
+/// The outcomes of a run that are written to the record. A failure needs no write: other clients infer it from an unfinished
+/// record and a free mutex.
 #[derive(Clone, Copy, Debug)]
 enum End {
     Succeeded,
@@ -145,7 +147,7 @@ impl OnceRun {
             session: held_node.session().clone(),
         }));
         guard.with_measured(Held::start_run);
-        // The write may have been applied just before the session ended.
+        // Check the lock again, because the session may have ended right after the write was applied.
         guard.check()?;
         let report = parking_lot::Mutex::new(Some(Box::new(Report {
             node,
@@ -251,7 +253,8 @@ impl OnceRun {
             let session = guard.session().ok_or_else(Error::forked)?;
             let registration = Registration::write(&nodes.context);
             nodes.context.shared::<Running>().end_work(guard.hold()?.held_node());
-            // A caller that is cancelled releases its guard, so the report needs one of its own.
+            // Take a second guard for the write. If the caller is cancelled and releases its guard, the mutex then stays held
+            // until the outcome is recorded.
             let own = share_for_report(&guard);
             let held = if own.is_some() { Ok(()) } else { guard.check() };
             if let Some(own) = &own {
@@ -271,7 +274,8 @@ impl OnceRun {
             });
             let releasing = releasing.ok_or_else(Error::forked)?;
             Ok(Op::new(&nodes.context.runtime().clone(), move |deadline| async move {
-                // If no server has answered for so long, the lock is lost.
+                // Without a deadline, wait for one session timeout at most. If no server has answered by then, the lock is lost
+                // anyway.
                 let deadline = match deadline {
                     Deadline::Never => Deadline::after(Some(session_timeout)),
                     deadline => deadline.once_within(ONE_ANSWER),
@@ -280,7 +284,7 @@ impl OnceRun {
                     deadline.run(written).await.ok_or_else(|| end.unconfirmed(nodes.record.as_str()))?;
                 let written =
                     written.map_err(|_| Error::internal("the task that reports a run ended early"))?;
-                // The outcome is known, also if the release has to go on in the background.
+                // Ignore a timeout of the release, which continues in the background. The outcome of the write is already known.
                 let released = deadline.run(releasing).await.and_then(Result::ok).unwrap_or(Ok(()));
                 written.map_err(|error| end.unrecorded(error)).and(released)
             }))
@@ -297,7 +301,8 @@ impl Drop for OnceRun {
     }
 }
 
-/// Returns a second guard, unless the job may have returned early because it was told to stop.
+/// Returns a second guard under which the end of the run can be recorded. Returns `None` if the lock is released or lost, or if
+/// the job was told to stop and so may have returned early.
 fn share_for_report(guard: &Guard) -> Option<Guard> {
     let node = guard.hold().ok().filter(|hold| !hold.has_ended())?.held_node();
     Some(Guard::new(guard.context().ok()?.clone(), node.join_to_record()?))

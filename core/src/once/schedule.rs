@@ -1,4 +1,4 @@
-//! The times that a cron expression names in a time zone. Times are milliseconds since 1970.
+//! Computes the times at which a cron expression fires in a time zone. Times are milliseconds since 1970.
 
 use std::time::SystemTime;
 
@@ -19,7 +19,7 @@ pub(super) struct Zone {
     rules: TimeZone,
 }
 
-/// The times of a job.
+/// A job's cron expression and the time zone in which it is evaluated.
 #[derive(Clone, Debug)]
 pub(super) struct Schedule {
     pub(super) expression: Expression,
@@ -56,8 +56,8 @@ pub fn scheduled_times(
 impl Zone {
     pub(super) const UTC: Zone = Zone { name: "UTC", rules: TimeZone::UTC };
 
-    /// Returns the zone with the system's rules, which get updates, or else with those that are built in. jiff's own database is
-    /// not used, because a child of fork() could inherit its lock.
+    /// Looks up a time zone. The system's rules are preferred because they receive updates, and the built-in rules are the
+    /// fallback. jiff's own database is not used, because a child of fork() could inherit its mutex in a locked state.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if there is no such zone.
@@ -82,19 +82,19 @@ impl Zone {
 }
 
 impl Schedule {
-    /// Returns the first time after `time`.
+    /// Returns the first scheduled time after `time`.
     pub(super) fn next(&self, time: i64) -> Option<i64> {
         let next = self.expression.cron.find_next_occurrence(&self.local(time)?, false);
         Some(next.ok()?.timestamp().as_millisecond())
     }
 
-    /// Returns the last time that is not after `time`.
+    /// Returns the last scheduled time at or before `time`.
     pub(super) fn latest(&self, time: i64) -> Option<i64> {
         let latest = self.expression.cron.find_previous_occurrence(&self.local(time)?, true);
         Some(latest.ok()?.timestamp().as_millisecond())
     }
 
-    /// Returns the length of the interval between two times in which `time` lies.
+    /// Returns the distance between the two scheduled times that surround `time`.
     pub(super) fn interval(&self, time: i64) -> Option<i64> {
         Some(self.next(time)? - self.latest(time)?)
     }

@@ -1,10 +1,10 @@
-//! The scheduler in the process.
+//! Implements `serve`, which runs a job on its schedule from within the process.
 //!
 //! 1. Ask for the turn, without a timeout. While another client runs the job, that waits in the queue of the mutex, and so takes over
 //!    if the run fails or its process dies.
 //! 2. Offer the turn to the caller (`work/`). A function that returns while it has the lock has succeeded.
-//! 3. Sleep until the next scheduled time or period. After a run, ask again sooner, with a back-off: only the record says whether it counts.
-//!    An operator's change ends the sleep (`watch.rs`).
+//! 3. Sleep until the next scheduled time or period. After a run, ask again sooner, with a back-off, because only the record
+//!    shows whether the run counted as a success. An operator's change ends the sleep (`watch.rs`).
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -26,8 +26,9 @@ use crate::util::time::{Instant, sleep_until};
 use crate::work::running::Running;
 use crate::work::{Backoff, Dispatcher, JobTurn, OnError, Recipe, RunLoop, future};
 
-/// The jobs whose loop was started on a closed client. The first start may have lost a race with the close, and ends like any other. A
-/// second one comes from code that restarts the loop, and would spin without an error.
+/// The jobs whose `serve` loop was started after the client had closed. The first such start ends without an error, because it
+/// may just have raced with the close. A second start fails with `CLOSED`, because code that restarts the loop would otherwise
+/// spin forever.
 #[derive(Default)]
 struct LateStarts(Mutex<BTreeSet<ZnodePath>>);
 
@@ -141,7 +142,8 @@ impl Once {
                     next
                 }
                 Err(error) if error.is_outage() => {
-                    // The watches may not be set, and would then end the sleep at once.
+                    // Sleep here, because the outage may have left the watches unset. `watch.changed()` below would then return
+                    // at once, and the loop would spin.
                     sleep_until(soon).await;
                     soon
                 }

@@ -54,7 +54,8 @@ impl SkipReason {
 pub(super) type Answer = Result<OnceRun, Skip>;
 
 impl Turn {
-    /// Programs match on all variants of `Turn`, so it cannot get one for each reason.
+    /// Converts an answer to the public `Turn`. All skip reasons but `Running` map to `Done`, because adding variants to `Turn`
+    /// would break programs that match on it exhaustively.
     pub(super) fn of(answer: Answer) -> Turn {
         match answer {
             Ok(run) => Turn::Run(run),

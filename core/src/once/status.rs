@@ -43,13 +43,13 @@ pub struct JobStatus {
 }
 
 impl JobStatus {
-    /// Reads the status. With [`Recurrence::Never`] the stored rules apply.
+    /// Reads the job's status. If `policy` has no period or schedule, those stored with the job are used.
     pub(super) async fn read(nodes: &Nodes, policy: Policy) -> Result<JobStatus> {
         let mut stored = nodes.stored(false).await?.0;
         let mut running = false;
         while stored.record.as_ref().is_some_and(|record| record.progress != Progress::Done) {
             running = nodes.is_locked().await?;
-            // The mutex tells about this run only if the record has not changed meanwhile.
+            // Read the record again. If it has changed, the mutex may have been held for a different run, so repeat the check.
             let before = std::mem::replace(&mut stored, nodes.stored(false).await?.0);
             if before.record == stored.record {
                 break;
@@ -85,7 +85,8 @@ impl JobStatus {
                 now,
             )
         };
-        // Report the job as overdue only if it is by every schedule, because a newer one may have been rolled back.
+        // Report the job as overdue only if it is overdue under every stored schedule, because a newly adopted schedule may have
+        // been rolled back.
         Ok(newer.into_iter().map(by_rule).find(|status| !status.overdue).unwrap_or_else(|| by_rule(rule)))
     }
 
@@ -112,7 +113,7 @@ impl JobStatus {
             None => next.is_none(),
             Some(last) if running => {
                 let began_late = next.is_some_and(|(_, tolerance)| last.began - last.scheduled > tolerance);
-                // A triggered run that repeats a successful one is not late.
+                // Count only the first run for a scheduled time as late, not a triggered run that repeats a successful one.
                 let is_first = history.succeeded.is_some_and(|began| began < last.scheduled - last.every / 4);
                 history.failed > history.succeeded || (began_late && is_first)
             }
@@ -138,7 +139,8 @@ impl JobStatus {
         }
     }
 
-    /// Adds what the control says. If the caller has no limit of attempts, that of the last run counts.
+    /// Fills in the fields that depend on the control state: pause, trigger and attempts. If the caller has not set `attempts`,
+    /// the limit stored with the last run applies.
     fn controlled(
         mut self,
         last: Option<&Record>,

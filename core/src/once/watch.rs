@@ -1,7 +1,8 @@
 //! Wakes a serving replica when its job is paused, resumed, triggered or forgotten.
 //!
-//! The watches stay set from one ordinary run to the next, so such a run costs no request here. That is why a `forget` is noticed by a
-//! watch on the history's children: the history never has any, so the watch fires only when the node is deleted.
+//! An ordinary run must not fire these watches, so that it costs no requests here. Every run writes the history's data, so
+//! `forget` is detected with a child watch on the history instead. That node never has children, so the watch fires only when it
+//! is deleted.
 
 use std::sync::Arc;
 
@@ -12,7 +13,7 @@ use super::nodes::{Nodes, found};
 use crate::error::Result;
 use crate::session::{BatchedLink, Fault, Watch, WatchEvent};
 
-/// The watches of one `serve`. One that has fired is `None`.
+/// The watches of one `serve` loop. A watch is `None` before it is set and after it has fired.
 pub(super) struct JobWatch {
     nodes: Nodes,
     control: Option<Watch>,
@@ -26,7 +27,7 @@ impl JobWatch {
         JobWatch { nodes, control: None, history: None, has_history: false }
     }
 
-    /// Sets the watches that have fired. Call it before reading the job, so that no change is missed.
+    /// Sets the watches that are missing or have fired. Call it before reading the job, so that no change is missed.
     pub(super) async fn renew(&mut self) -> Result<()> {
         let JobWatch { nodes, control, history, has_history } = self;
         for watch in [&mut *control, &mut *history] {
@@ -48,7 +49,8 @@ impl JobWatch {
             if self.has_history || event == WatchEvent::LinkEnded {
                 return;
             }
-            // The first run has created the history. That must not cut the back-off short if the run has failed.
+            // The history was just created by the job's first run, not by an operator. Renew the watch and keep waiting, so that
+            // the back-off after a failed first run is not cut short.
             let watched = watch_history(&self.nodes, &mut self.history, &mut self.has_history).await;
             if watched.is_err() || !self.has_history {
                 return;

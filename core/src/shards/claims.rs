@@ -32,16 +32,18 @@ impl PerClient for Turns {
     }
 }
 
-/// What the claims of one worker share, over all its sessions.
+/// The state that one worker needs to acquire and hold its shards. It outlives the worker's sessions.
 pub(super) struct Claims {
     pub(super) shards: Shards,
     pub(super) dispatcher: Dispatcher,
-    /// Has a receiver for each guard and each piece of work that the caller is not done with.
+    /// Counts the guards and pieces of work that the caller still has. Each holds a receiver, so `closed()` waits for all of
+    /// them.
     pub(super) in_use: watch::Sender<()>,
 }
 
 impl Claims {
-    /// Holds the shards that `own` names. Ends only with an error. Dropping it gives up all of them.
+    /// Holds the locks of the shards in `own`, and follows changes to that set. Returns only with an error. Dropping the future
+    /// gives up all shards.
     pub(super) async fn hold_all(
         &self,
         session: &Session,

@@ -16,24 +16,27 @@ use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::{Fault, Link, Refusal, Session, Write};
 
-/// How long a worker waits for each worker before it to write the plan. It then writes the plan itself, since they may be dead.
+/// A worker delays its write of the plan by this much for each worker whose name sorts before its own, so that usually only the
+/// first one writes. If the plan is still unchanged then, those workers may be dead, and it writes the plan itself.
 const TURN: Duration = Duration::from_millis(50);
 
-/// The most turns that a worker waits for.
+/// The maximum delay before a worker writes the plan, as a multiple of [`TURN`].
 const MAX_TURNS: usize = 10;
 
 /// The pause between two reads in the rare states that no watch covers.
 const POLL: Duration = Duration::from_millis(200);
 
-/// One worker in one session.
+/// Follows and updates the plan on behalf of one worker, for the duration of one session.
 pub(super) struct Follower<'a> {
     context: &'a Context,
     path: &'a ZnodePath,
     count: u32,
-    /// The name of the worker in the group. It begins with the count, so that no plan has a worker with another count. It is new in each
-    /// session, so that a worker gets shards only by a write of the plan, which excludes the write of step 4.
+    /// The worker's name in the group: the shard count and a uuid. The count keeps workers with different counts out of each
+    /// other's plans. The uuid is new in each session, so a worker that rejoins gets shards only through a new write of the plan.
+    /// That write conflicts with any concurrent attempt to change the count (step 4).
     pub(super) name: String,
-    /// `true` once this worker has answered a roll call, which shows the others that it takes part in them.
+    /// `true` once this worker has rewritten its node to show that it is alive (`roll_call.rs`). It must do so at least once,
+    /// because a worker that never has is always assumed to be alive.
     has_answered: bool,
     has_logged_wait: bool,
 }
@@ -62,7 +65,8 @@ impl<'a> Follower<'a> {
         Follower { context, path, count, name, has_answered: false, has_logged_wait: false }
     }
 
-    /// Sends the worker's shards to `own` after each change. Ends only with an error; after the end of the session it waits to be dropped.
+    /// Sends the worker's shards to `own` after each change. Returns only with an error. Once the session has ended, the future
+    /// stays pending until it is dropped.
     pub(super) async fn follow(
         &mut self,
         session: &Session,
@@ -73,7 +77,7 @@ impl<'a> Follower<'a> {
             match self.round(&link, own).await {
                 Ok(()) | Err(Failure::Fault(Fault::Refused(Refusal::BadVersion))) => {}
                 Err(Failure::Fault(Fault::Unknown | Fault::Gone)) => session.wait_reconnect(&link).await,
-                // Somebody has deleted the nodes, and the worker is about to join again.
+                // Another program has deleted the shards' nodes. Wait for this worker's membership to recreate them.
                 Err(Failure::Fault(Fault::Refused(Refusal::NoNode))) => sleep(POLL).await,
                 Err(Failure::Fault(fault)) => {
                     return Err(fault.into_error(&format!("following the shards of {}", self.path.as_str())));
@@ -83,11 +87,12 @@ impl<'a> Follower<'a> {
         }
     }
 
-    /// Does steps 2 to 4 once. Returns when there may be something new to read.
+    /// Reads the plan and the workers, and rebalances the plan if needed (steps 2 to 4). Returns when either may have changed.
     async fn round(&mut self, link: &Link, own: &watch::Sender<BTreeSet<u32>>) -> Result<(), Failure> {
         let path = self.path.as_str();
         let (entry, mut plan_changed) = link.watch_entry(path).await?;
-        // List the workers after reading the plan, because the group's own watch may have an older list.
+        // List the workers here, after reading the plan, instead of using a `GroupWatch`. Its list could be older than the plan,
+        // and a new plan must never be based on an older list.
         let (members, mut workers_changed) = link.watch_children(&self.path.child(WORKERS)).await?;
         let plan = match Plan::decode(path, &entry.data)? {
             Some(plan) if plan.count == self.count => plan,
@@ -123,7 +128,7 @@ impl<'a> Follower<'a> {
         Ok(())
     }
 
-    /// Returns the plan of step 3, or `None` if there is nothing to write.
+    /// Computes the rebalanced plan (step 3). Returns `None` if the current plan needs no change.
     async fn next_plan(
         &mut self,
         link: &Link,

@@ -3,9 +3,10 @@
 //! 1. A worker joins the group `<path>/workers`, under a new name in each session (`worker.rs`).
 //! 2. The data of `<path>` is the plan, which assigns each shard to one worker. Every worker reads it, then lists the workers, and does so
 //!    again after each change of either (`follow.rs`).
-//! 3. If the plan is uneven or for other workers, find out which workers are alive (`roll_call.rs`), and compute the next plan, which
-//!    moves as few shards as possible (`plan.rs`). Write it on condition of the version that was read. The list is newer than the plan,
-//!    so no plan goes back to an older list. Workers wait with the write in the order of their names, so that usually only one writes.
+//! 3. If the plan is uneven or for other workers, find out which workers are alive (`roll_call.rs`), and compute the next plan,
+//!    which moves as few shards as possible (`plan.rs`). Write it on condition of the version that was read. The list is newer
+//!    than the plan, so no plan goes back to an older list. Each worker delays its write according to its rank by name, so that
+//!    usually only one writes.
 //! 4. If the plan has another count, fail if one of its workers is alive. Otherwise wait until no shard is held and no worker is
 //!    draining, and replace it.
 //! 5. Acquire the mutex `<path>/locks/<shard>` of each own shard, and offer it to the caller. Acquire it again when it is lost
@@ -13,8 +14,8 @@
 //! 6. Give up each shard that the plan has taken away: leave its queue, or report the loss of its guard. The node is deleted when the
 //!    guard is released, or after the grace period.
 //! 7. A worker that leaves while functions still run joins the group `<path>/draining` first, and stays there until they have ended.
-//! 8. A worker whose function outlasts its grace period says so, and all others queue for that shard until the function has ended
-//!    (`stalled.rs`).
+//! 8. A worker whose function outlasts its grace period announces that, and all others queue for that shard until the function
+//!    has ended (`stalled.rs`).
 //!
 //! Only the mutexes keep a shard from having two owners, so a worker with an old plan does no harm. Workers never wait for each other
 //! in a circle: all come to read the last plan, and step 6 waits for no other worker.
@@ -50,13 +51,13 @@ use plan::MAX_COUNT;
 pub(crate) use plan::{describe, is_plan};
 pub use worker::ShardWorker;
 
-/// The child of the path that is the group of the workers.
+/// The name of the child node that holds the group of workers.
 pub(crate) const WORKERS: &str = "workers";
 
-/// The child of the path that is the group of the workers that have left, but whose functions still run.
+/// The name of the child node that holds the group of workers that have left, but whose functions are still running.
 pub(crate) const DRAINING: &str = "draining";
 
-/// The child of the path that has a mutex for each shard.
+/// The name of the child node that holds one mutex for each shard.
 const LOCKS: &str = "locks";
 
 /// Pieces of work, numbered from 0, that are spread evenly over the live workers of a path. Made by
@@ -182,7 +183,8 @@ impl Shards {
         F: Future<Output = Result<(), E>>,
         E: From<Error>,
     {
-        // Classify no error: `E` need not be printable, so any error after a loss may be the loss itself.
+        // Pass a classifier that always returns `None`, because `E` need not implement `Debug` and so cannot be inspected. Any
+        // error after a loss is then assumed to be caused by that loss.
         future::run(self.run_loop(OnError::Stop)?, work, |_, _| None, |_, _| ()).await.map(drop)
     }
 

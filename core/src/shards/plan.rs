@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use crate::error::Result;
 use crate::format::{Format, Spelling};
 
-/// The most shards of a path. Their plan takes 400 kB of the 1 MiB that a node may have.
+/// The maximum number of shards at one path. A plan of that size takes 400 kB of the 1 MiB that a node can hold.
 pub(super) const MAX_COUNT: u32 = crate::ranges::SHARD_COUNT.max;
 
 const FORMAT: Format = Format { name: "zkcoord shards ", version: 1, spelling: Spelling::Digits };
 
-/// The number of shards, and those of each worker. No shard has two workers.
+/// The total number of shards, and the shards assigned to each worker. No shard is assigned twice.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Plan {
     pub(super) count: u32,
@@ -23,9 +23,11 @@ impl Plan {
         Plan { count, workers: BTreeMap::new() }
     }
 
-    /// Returns the plan for these workers. Their shares differ by one at most, and no such plan moves fewer shards.
+    /// Returns a balanced plan for `workers` that moves as few shards as possible. The workers' shares differ by at most one
+    /// shard.
     ///
-    /// A worker keeps its shards up to its share. That keeps the most if the larger shares go to those that have the most.
+    /// Each worker keeps its current shards, up to its new share. To minimize moves, the larger shares go to the workers that
+    /// already have the most shards.
     pub(super) fn next(&self, workers: &BTreeSet<String>) -> Plan {
         let of = |name: &String| (name.clone(), self.workers.get(name).cloned().unwrap_or_default());
         let mut workers: Vec<_> = workers.iter().map(of).collect();
@@ -46,14 +48,15 @@ impl Plan {
 
     /// Returns the plan for these workers, of which the `silent` ones may be dead.
     ///
-    /// A silent worker without shards gets none. While a silent one has shards, no worker has to give any up, so a crash loop never
-    /// holds more than one share.
+    /// A silent worker without shards gets none. As long as a silent worker has shards, no shards are taken from any worker. So a
+    /// process in a crash loop, which keeps joining under new names, never ties up more than one share.
     pub(super) fn next_with_silent(&self, workers: &BTreeSet<String>, silent: &BTreeSet<String>) -> Plan {
         let has_none = |name: &&String| self.workers.get(*name).is_none_or(BTreeSet::is_empty);
         let idle: BTreeSet<_> = silent.iter().filter(has_none).cloned().collect();
         let active = workers - &idle;
         let mut next = if idle == *silent { self.next(&active) } else { self.assign_free(&active) };
-        // List the idle workers too, because a worker of 0.1.0 replaces any plan that omits one.
+        // Include the workers without shards, because a worker running zkcoord 0.1.0 would overwrite a plan that omits any
+        // worker.
         next.workers.extend(idle.into_iter().map(|name| (name, BTreeSet::new())));
         next
     }
@@ -119,7 +122,7 @@ pub(crate) fn is_plan(data: &[u8]) -> bool {
     Plan::parse(data).is_some()
 }
 
-/// Returns a text for people if the bytes are a plan, also one in a newer format.
+/// Returns a human-readable summary if the bytes are a plan, even one in a newer format.
 pub(crate) fn describe(data: &[u8]) -> Option<String> {
     let described = Plan::parse(data).map(|plan| match plan.count {
         1 => "1 shard".to_owned(),
@@ -148,7 +151,7 @@ mod tests {
         after.workers.iter().map(gained).sum()
     }
 
-    /// Tries every choice of the workers that get one shard more.
+    /// Finds the minimum number of moves by brute force, trying every choice of the workers that get an extra shard.
     fn least_moves(before: &Plan, workers: &BTreeSet<String>) -> usize {
         let (each, larger) = (before.count as usize / workers.len(), before.count % workers.len() as u32);
         let missing = |choice: usize| {

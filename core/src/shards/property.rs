@@ -1,4 +1,4 @@
-//! The property of the bytes of a plan; see `parsers/`.
+//! The property test for parsing a plan; see `parsers/`.
 
 use std::collections::BTreeSet;
 

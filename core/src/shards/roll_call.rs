@@ -1,7 +1,8 @@
 //! Finds out which workers are alive: step 3 of the [recipe](super).
 //!
-//! A worker that was killed stays in the group until its session expires, so a crash loop fills the group with dead workers. A live
-//! one therefore answers each join by writing its own node again. The last worker to answer sees all answers, so nobody watches them.
+//! A worker that was killed stays in the group until its session expires, so a crash loop fills the group with dead workers. To
+//! show that it is alive, each worker therefore *answers* every join by rewriting its own node. No watches on these nodes are
+//! needed, because the last worker to answer sees all answers and can write the plan.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +12,8 @@ use crate::locks::queue::inspect::GROUP;
 use crate::path::ZnodePath;
 use crate::session::{Entry, Fault, Link, Refusal, Write};
 
-/// Answers for the worker `own`, and returns the workers that have not answered since the last of them joined.
+/// Rewrites the node of the worker `own` to show that it is alive. Returns the workers that have not done so since the most
+/// recent join.
 pub(super) async fn silent(
     link: &Link,
     group: &ZnodePath,
@@ -26,7 +28,7 @@ pub(super) async fn silent(
         link.multi(&[answer]).await.map_err(|failed| failed.fault)?;
         entries = read(link, group, workers).await?;
     }
-    // Workers of 0.1.0 never answer, not even their own join, and are taken to be alive.
+    // Assume that a worker whose node was never rewritten is alive. It may be running zkcoord 0.1.0, which never answers.
     let alive = entries.into_iter().filter(|(_, entry)| has_answered(entry) || entry.version == 0);
     Ok(workers - &alive.map(|(name, _)| name.clone()).collect())
 }

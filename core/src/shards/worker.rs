@@ -96,7 +96,8 @@ pub(super) fn start(shards: &Shards, on_error: OnError) -> Result<RunLoop> {
     }))
 }
 
-/// Works in one session after another. The caller keeps the membership, to wait for its end.
+/// Runs the worker, and rejoins the group in each new session. The current membership is stored in `membership`, so that the
+/// caller can leave the group and wait for that after cancelling this future.
 async fn work(claims: &Claims, membership: &mut Option<Membership>) -> Result<Infallible> {
     loop {
         let session = claims.shards.context.get()?.session(Retry::UntilDone).await?;

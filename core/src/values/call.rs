@@ -1,8 +1,8 @@
 //! One call on a value: its reads, its writes, and its error.
 //!
-//! A call is *in doubt* from the moment at which it sends a write until the server has answered. After a lost response it stays in doubt,
-//! because no read shows that the write cannot come any more (`session/orphans/late_creates.rs`). Whatever ends a call in doubt, its error is
-//! `INDETERMINATE`.
+//! A call is *in doubt* from the moment at which it sends a write until the server has answered. After a lost response it stays
+//! in doubt, because a paused server may still apply the write, and no read can rule that out
+//! (`session/orphans/late_creates.rs`). If a call fails for any reason while it is in doubt, it fails with `INDETERMINATE`.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -34,7 +34,8 @@ impl Call {
         deadline: Deadline,
         work: impl FnOnce(Arc<Call>) -> F,
     ) -> Result<T> {
-        // Bound even a call that tries only once, because an overloaded server can throttle its request indefinitely.
+        // Set a time limit even for a call that tries only once, because an overloaded server can throttle its request
+        // indefinitely.
         let end = deadline.once_within(context.options().session_timeout / 4);
         let call =
             Arc::new(Call { context, path, retry: deadline.retry(), is_in_doubt: AtomicBool::new(false) });
@@ -55,7 +56,7 @@ impl Call {
         self.read(|link| async move { link.get(self.path.as_str()).await }).await
     }
 
-    /// Returns the sorted names of the children as they are now, without the marker.
+    /// Returns the sorted names of the node's children, read after a quorum sync. zkcoord's marker child, [`KEPT`], is left out.
     pub(super) async fn children(&self) -> Result<Vec<String>> {
         let list = |link: Arc<BatchedLink>| async move {
             let quorum_sync = link.send_quorum_sync().await;
@@ -68,7 +69,7 @@ impl Call {
         Ok(names)
     }
 
-    /// Makes a read until a server answers it. Returns `None` if the node is missing.
+    /// Retries a read until a server answers it. Returns `None` if the node is missing.
     async fn read<T, F>(&self, request: impl Fn(Arc<BatchedLink>) -> F) -> Result<Option<T>>
     where
         F: Future<Output = Result<T, Fault>>,
@@ -83,7 +84,7 @@ impl Call {
         self.context.request(self.retry, || self.action("reading"), |attempt| send(attempt.link)).await
     }
 
-    /// Reads the node for a write, until a server answers.
+    /// Reads the node's state in preparation for a write, retrying until a server answers.
     pub(super) async fn node<'a, F>(&self, read: impl Fn(Arc<BatchedLink>) -> F) -> Result<Node<'a>>
     where
         F: Future<Output = Result<Node<'a>, Fault>>,
@@ -108,7 +109,7 @@ impl Call {
         outcome
     }
 
-    /// Waits for a connection, of whichever session. A call that tries once fails instead.
+    /// Waits for a connection, in the current session or a new one. A call that tries only once fails instead of waiting.
     pub(super) async fn link(&self) -> Result<Arc<BatchedLink>> {
         loop {
             if let Ok(link) = self.context.session(self.retry).await?.link().await {
@@ -119,7 +120,7 @@ impl Call {
 
     /// Gives up a link over which a request got no answer. Fails if the call tries only once.
     pub(super) fn abandon_link(&self, link: &Link, fault: &Fault) -> Result<()> {
-        // Check before cutting the link, because a client that is being closed still needs it.
+        // Return before cutting the link if the client is closing, because it needs the link to send its close request.
         self.context.check_open()?;
         if matches!(fault, Fault::Unknown) {
             link.cut();

@@ -2,7 +2,7 @@
 //!
 //! | file | content |
 //! | --- | --- |
-//! | `watch.rs` | the values one after another |
+//! | `watch.rs` | the public watch of a value |
 //! | `write.rs`, `delete.rs` | the changes, and what is known after a lost response |
 //! | `node.rs` | writes to a node that may be a container |
 //! | `call.rs` | the reads and writes of one call, and its deadline |

@@ -1,4 +1,5 @@
-//! Writes plain bytes by the rules of `session/link/containers.rs`, for values and for the writes of guards.
+//! Writes plain bytes to a node, for values and for guarded writes. The servers delete a childless container even if it has data,
+//! so a node that may be a container also gets a *marker* child, [`KEPT`] (`session/link/containers.rs`).
 
 use std::sync::Arc;
 
@@ -25,9 +26,9 @@ enum Kind {
     Unread,
     Missing,
     Placeholder,
-    /// Its data needs the child [`KEPT`].
+    /// The node may be a container, so a write must add the marker child [`KEPT`] to stop the servers from deleting it.
     Directory,
-    /// It has that child.
+    /// The node already has the marker child.
     Kept,
     Plain,
 }
@@ -38,7 +39,8 @@ pub(crate) enum Attempt {
     Applied,
     /// The write was refused, because the node has changed since it was read.
     ReadAgain(Refusal),
-    /// The write was applied, but the servers may delete the data or have done so.
+    /// The write was applied, but the marker child could not be added. The servers may delete the node, or may already have done
+    /// so.
     Unmarked,
 }
 
@@ -53,7 +55,8 @@ impl<'a> Node<'a> {
         quorum_synced?;
         let mut marker = Ok(None);
         if found.as_ref().is_ok_and(|found| found.stat.children.count > 0) {
-            // The node is read again, because a missing marker may have been deleted with it.
+            // Look for the marker child, and then read the node again. If the marker is missing, the whole node may have been
+            // deleted since the first read.
             (marker, found) = join(link.next_number(&format!("{path}/{KEPT}")), link.acl(path)).await;
         }
         let found = match found {
@@ -74,7 +77,7 @@ impl<'a> Node<'a> {
         Ok(Node { path, kind, found: Some(found) })
     }
 
-    /// Like [`read`](Node::read), for a write that needs no permission to read.
+    /// Like [`read`](Node::read), but returns an unread node if an ACL forbids reading, because the write may still be allowed.
     pub(crate) async fn read_if_allowed(link: &Arc<Link>, path: &'a str) -> Result<Node<'a>, Fault> {
         match Node::read(link, path).await {
             Err(Fault::Refused(Refusal::NotAuthorized)) => Ok(Node::unread(path)),
@@ -91,22 +94,27 @@ impl<'a> Node<'a> {
         self.kind == Kind::Placeholder
     }
 
-    /// Returns whether the first transaction of [`apply`](Node::apply) is expected to decide the outcome.
+    /// Returns whether [`apply`](Node::apply) should need only one transaction: the node is not a placeholder, and has no
+    /// children other than its marker.
     pub(crate) fn is_plain(&self) -> bool {
         let markers = usize::from(self.kind == Kind::Kept);
         !self.is_placeholder() && self.found.is_none_or(|stat| stat.children.count <= markers)
     }
 
-    /// Predicts the node after pending sets and deletes, which may empty it. Returns `None` if it might then need more than a plain delete.
+    /// Predicts the node's state after the guard's pending writes, assuming that each write to a child deletes it. `is_written`
+    /// tells whether a pending write targets the node itself. Returns `None` if a single transaction might not be enough to
+    /// delete the node then.
     pub(crate) fn after(mut self, is_written: bool, writes_to_children: usize) -> Option<Node<'a>> {
         let children = &mut self.found.as_mut()?.children;
-        // Assume that a pending set adds a marker, because the read may have fallen between the two.
+        // Assume that a pending set will add a marker child, even if the node already has data. The read may have run after the
+        // set but before the marker's creation.
         let may_get_marker = is_written && children.created() > 0 && self.kind != Kind::Kept;
         children.count = children.count.saturating_sub(writes_to_children);
         (self.is_plain() && !may_get_marker).then_some(self)
     }
 
-    /// Applies a write to the node, in one transaction behind `checks`, which the first poll sends.
+    /// Applies `write` to the node, in one transaction that begins with `checks`. The transaction is sent when the future is
+    /// first polled.
     pub(crate) async fn apply(
         &self,
         link: &Link,
@@ -176,7 +184,8 @@ impl<'a> Node<'a> {
         if children.created() == 0 || matches!(read, Some(Err(Fault::Refused(Refusal::NotAuthorized)))) {
             return Ok(Attempt::Applied);
         }
-        // Use the read only if it preceded this write. One that lagged or was repeated cannot show whether the node was empty.
+        // The node needs a marker only if it had never been written before. Trust the read for that only if it shows the same
+        // node before this write, which a lagging or repeated read may not. Otherwise go by the new version.
         let was_unwritten = match read.and_then(Result::ok).map(|read| read.stat).or(self.found) {
             Some(before) if before.czxid == czxid && before.version < version => before.is_unwritten(),
             _ => version == 1,
@@ -208,20 +217,22 @@ impl<'a> Node<'a> {
             }
             match marked.map_err(|refused| refused.fault) {
                 Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => return Ok(()),
-                // Drop the check, which a stream of other writes would fail every time.
+                // Retry without the version check, which could fail forever while other clients keep writing the node.
                 Err(Fault::Refused(Refusal::BadVersion)) if writes.len() > 1 => writes.truncate(1),
                 Err(fault) => return Err(fault),
             }
         }
     }
 
-    /// Clears the way for a delete if all children count as missing. Returns whether they do.
+    /// Deletes the node's children if they are all placeholders, so that the node itself can be deleted. Returns whether to retry
+    /// that delete.
     async fn delete_placeholders(&self, link: &Link) -> Result<bool, MultiFault> {
         let mut names = match link.children(self.path).await {
             Err(Fault::Refused(refusal)) => return Ok(refusal == Refusal::NoNode),
             names => names.map_err(MultiFault::whole)?,
         };
-        // Only a node that is read before each attempt can be deleted with this child.
+        // Ignore the marker child if the node is readable, because the next attempt will find the marker and delete it too. For
+        // an unread node it would not, so the marker counts as a real child.
         names.retain(|name| name != KEPT || self.found.is_none());
         link.delete_placeholders(self.path, &names).await.map_err(MultiFault::whole)
     }

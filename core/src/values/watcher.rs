@@ -17,7 +17,7 @@ use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
 use crate::session::{BatchedLink, Entry, Fault, Followed, Refusal, Watch};
 
-/// Follows a node whose data stands for a `T`.
+/// Watches a node whose data decodes to a `T`.
 pub(crate) struct Watcher<T> {
     /// The kind of object in the node, for messages.
     kind: &'static str,
@@ -32,12 +32,12 @@ struct Seen<T>(Result<T>);
 
 impl<T: PartialEq> PartialEq for Seen<T> {
     fn eq(&self, other: &Seen<T>) -> bool {
-        // Compare errors by their messages, which contain the bytes.
+        // Compare errors by their messages. These quote the node's data, so different invalid data counts as a change.
         self.0.as_ref().map_err(Error::message) == other.0.as_ref().map_err(Error::message)
     }
 }
 
-/// Returns whether an outcome is the content of the node.
+/// Returns whether `outcome` describes the node's content, as a value or as `BAD_DATA`, rather than a failure to read it.
 fn is_content<T>(outcome: &Result<T>) -> bool {
     outcome.as_ref().err().is_none_or(|error| error.code() == ErrorCode::BadData)
 }

@@ -2,16 +2,17 @@
 //!
 //! 1. Read the node behind a quorum sync. A compare-and-set returns `false` if the version is not the expected one.
 //! 2. Create the node if it is missing. Otherwise write it, on condition of the version that was read.
-//! 3. If another client was faster, go to 1. A set then leaves the condition out, so that many writers do not refuse each other.
-//! 4. If the parent is missing, create it and the nodes above it, and go to 1. They are persistent, because they may get values too. Each is
-//!    written once, which tells it from a container.
+//! 3. If another client was faster, go to 1. A plain set then omits the version check, so that concurrent writers do not keep
+//!    failing each other.
+//! 4. If the parent is missing, create it and the nodes above it, and go to 1. They are persistent, because they may get values
+//!    too. Each is written once after its creation, so that it is not mistaken for a container.
 //! 5. If the node may be a container, step 2 also keeps the servers from deleting it (`node.rs`).
 //! 6. If the response is lost, read the node behind a quorum sync:
 //!    - If it is unchanged, send the same write again. Both have the same condition, so the one that is applied excludes the other.
 //!    - If it has changed and holds the bytes, a set is done, even if another client wrote them. A compare-and-set is not: two callers may
 //!      have sent the same bytes, and only one of them may get `true`.
-//!    - Otherwise fail with `INDETERMINATE`. That includes a node that is still missing: if a second create were applied, the next delete
-//!      would let the first one through, which a paused server may still have.
+//!    - Otherwise fail with `INDETERMINATE`. That includes a node that is still missing: repeating the create is unsafe, because
+//!      a paused server may still apply the first create after the node has been deleted again.
 
 use super::call::Call;
 use super::{Attempt, Node, UNMARKED};
@@ -23,7 +24,7 @@ use crate::session::{Fault, NodeMode, Refusal, Write};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Condition {
     Always,
-    /// The node is at this version, or is missing.
+    /// The node must be at this version, or must be missing if this is `None`.
     Version(Option<i32>),
 }
 
@@ -67,7 +68,8 @@ pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Resul
     }
 }
 
-/// Does step 6 for `write`, which was sent for the node `before`. Returns when the value is set.
+/// Finds out whether `write` was applied after its response was lost, and repeats it if that is safe (step 6). `before` is the
+/// node as it was read before the write. Returns `Ok` once the value is set.
 async fn resolve(
     call: &Call,
     condition: Condition,
@@ -87,7 +89,8 @@ async fn resolve(
         if before.stat().is_none_or(|before| (before.czxid, before.version) != (now.czxid, now.version)) {
             return match condition {
                 _ if now.data != data => unknown("another client has written the node"),
-                // An unwritten node may be a container that another client has created.
+                // The node holds the wanted bytes, so a plain set is done. The exception is an empty node that was never written,
+                // which may be a container that another client has created.
                 Condition::Always if !now.stat().is_unwritten() => Ok(()),
                 _ => unknown("the node holds its bytes, which another client may have written too"),
             };

@@ -24,7 +24,8 @@ pub(crate) const RELEASE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most characters of an error that go into the log.
 const MAX_LOGGED_CHARS: usize = 1000;
 
-/// The turn to run a job, with its own hold on the lock. If it is dropped, it is withdrawn, or has failed once it was accepted.
+/// The right to run a job once, with its own hold on the job's mutex. Dropping it before `accept` undoes the recorded start of
+/// the run. Dropping it afterwards leaves the run as failed.
 pub(crate) trait JobTurn: std::fmt::Debug + Send + Sync {
     /// Notes that the function is about to run.
     fn accept(&self);
@@ -39,7 +40,7 @@ pub(super) struct Control {
     pub(super) recipe: Recipe,
     pub(super) on_error: OnError,
     pub(super) is_leaving: watch::Sender<bool>,
-    /// Has a receiver for each call that has started, until its lock is released.
+    /// Counts the running calls: each holds a receiver until its lock is released, so `closed()` waits for all of them.
     pub(super) active: watch::Sender<()>,
 }
 
@@ -65,7 +66,7 @@ pub(super) struct Call {
     pub(super) control: Arc<Control>,
     pub(super) hold: Arc<Hold>,
     pub(super) started: Option<(Registration, watch::Receiver<()>)>,
-    /// What the recipe keeps for as long as the call lasts.
+    /// Resources that the recipe needs kept alive until the call ends, such as a shard's local mutex.
     pub(super) _kept: Attachment,
     pub(super) turn: Option<Box<dyn JobTurn>>,
     pub(super) offered: Instant,
@@ -74,7 +75,8 @@ pub(super) struct Call {
 }
 
 impl Call {
-    /// Returns the reason if the lock is lost. A function that starts or ends during a lapse loses it, because the outage may be the cause.
+    /// Returns the reason if the lock is lost. This is called when the function starts and ends, and turns a current lapse of the
+    /// lease into a loss, because the outage may be what made the function end.
     fn loss(&self) -> Option<Loss> {
         if !self.hold.has_ended() {
             self.hold.held_node().lose_if_uncertain();
@@ -199,13 +201,15 @@ impl Work {
         self.complete_with(outcome, false)
     }
 
-    /// Returns whether an error that cannot be printed may contain one that an outage has caused.
+    /// Returns whether an outage error that was created during this call still exists. If so, the function's own error may wrap
+    /// it. This is the fallback for error types that cannot be printed.
     pub(super) fn may_wrap_outage(&self) -> bool {
         let is_any_alive = |call: &Call| call.outage_errors.is_any_alive(call.offered);
         self.call.get().is_ok_and(|slot| slot.lock().as_ref().is_some_and(is_any_alive))
     }
 
-    /// An error that `may_be_loss` is treated like one in an outage: it is reported, but does not end the loop.
+    /// Like [`complete`](Work::complete). Set `may_be_loss` if the function's error may stem from a lost lock or an outage. The
+    /// error is then reported, but does not end the loop.
     pub(super) fn complete_with(&self, outcome: WorkOutcome, may_be_loss: bool) -> Verdict {
         let Ok(slot) = self.call.get() else {
             return if outcome == WorkOutcome::Returned { Verdict::Return } else { Verdict::Raise };
@@ -221,7 +225,7 @@ impl Work {
         }
         call.end_turn(&outcome);
         let (_registration, active) = call.started.take().unzip();
-        // Release before the loop leaves, which would report the lock as lost.
+        // Release the lock before ending the loop below. Ending the loop resigns its locks, which would report this one as lost.
         call.release(active);
         if matches!(verdict, Verdict::Return | Verdict::Raise) {
             call.control.leave();

@@ -18,15 +18,17 @@ use crate::locks::{Guard, unique_owner, within};
 use crate::path::name_of;
 use crate::session::Loss;
 
-/// The future of a function, which has a guard of its own: dropping that guard does not release the lock.
+/// A running user function. The function has its own guard on the lock, so the lock stays held if it drops that guard.
 pub(crate) struct Called<F> {
     owner: u64,
-    // Dropped first, and with it a guard that the function has kept to itself.
+    // Declared before `lent`, so that it is dropped first. A guard that the future still owns is then already released when
+    // `lent` checks it.
     future: Pin<Box<F>>,
     lent: Lent,
 }
 
-/// The guard that a function was given. If the function is dropped, the guard may live on in a thread or task that must stop too.
+/// Tracks the guard that was passed to a function. If the function is cancelled after moving that guard to another thread or
+/// task, dropping this resigns the lock, which tells that code to stop too.
 struct Lent {
     context: Arc<Context>,
     hold: Arc<Hold>,
@@ -65,7 +67,8 @@ impl<F: Future> Called<F> {
         Some(Called { owner, future: Box::pin(within([owner], || function(guard))), lent })
     }
 
-    /// Awaits the function. One that has dropped its guard cannot learn of a loss, and is dropped then.
+    /// Awaits the function's result. If the lock is lost after the function has dropped its guard, the function cannot notice the
+    /// loss, so this cancels it and returns `None`.
     pub(crate) async fn finish(mut self) -> Option<F::Output> {
         let output = self.output().await;
         match output {
@@ -78,7 +81,7 @@ impl<F: Future> Called<F> {
     async fn output(&mut self) -> Option<F::Output> {
         let Called { owner, future, lent: Lent { hold, .. } } = self;
         let node = hold.held_node();
-        // The lock may have been lost before the first poll.
+        // Don't start polling the function if the lock has been lost since its future was created.
         node.lose_if_uncertain();
         if node.state() != HoldState::Held {
             return None;
@@ -95,11 +98,12 @@ impl<F: Future> Called<F> {
     }
 }
 
-/// Returns the outcome of a function that failed with `error`.
+/// Classifies a function's error: `Interrupted` if it contains the `LOCK_LOST` error of this guard, and `Failed` otherwise.
 ///
-/// No trait leads from every error type to its source: `anyhow::Error` and `Box<dyn Error>` do not implement `Error`. But wrappers
-/// print their source, and each `LOCK_LOST` names its node, which is unique. The guard alone could not tell that error from a
-/// failed cleanup. It does keep an opaque wrapper from ending the loop, in [`run`].
+/// This searches the error's debug text for the lock's unique node name, which every `LOCK_LOST` message contains. Following
+/// `source()` is not possible, because `anyhow::Error` and `Box<dyn Error>` do not implement `Error`. Checking whether the guard
+/// is lost is not enough either, because a cleanup may have failed after the loss. [`run`] still checks the guard, so that a
+/// wrapper that hides its source does not end the loop.
 pub(crate) fn classify<E: Debug>(error: &E, guard: &Guard) -> Option<WorkOutcome> {
     let text = format!("{error:?}");
     if text.contains(name_of(guard.node())) {

@@ -1,12 +1,12 @@
-//! Code that a binding runs under a plain lock.
+//! Registers the user code that a binding runs under a plain lock, so that closing the client waits for it.
 
 use super::running::{Function, Kind};
 use crate::error::Result;
 use crate::locks::{Guard, unique_owner};
 
 impl Guard {
-    /// Announces a function, so that a close waits until this guard is released. The arguments are those of
-    /// [`OnceRun::start`](crate::OnceRun::start).
+    /// Registers a function that runs under this lock, so that closing the client waits until this guard is released. The
+    /// arguments are those of [`OnceRun::start`](crate::OnceRun::start).
     ///
     /// # Errors
     /// `CLOSED` if the client is being closed, and the function must not start; `FORKED`.
@@ -15,7 +15,8 @@ impl Guard {
         self.start(Kind::Locked, owner, can_stop)
     }
 
-    /// Announces a block. A close [`within`](crate::within) `entered_by`, its thread or task, does not wait for it.
+    /// Registers a block, such as Python's `with`, so that closing the client waits for it. `entered_by` identifies the block's
+    /// thread or task. A close that is called from [`within`](crate::within) that thread or task does not wait.
     ///
     /// # Errors
     /// As for [`start_function`](Guard::start_function).
@@ -24,7 +25,8 @@ impl Guard {
         self.start(Kind::Block(entered_by), owner, true)
     }
 
-    /// Announces a guard that is granted during a close, before its caller gets it.
+    /// Registers a guard that is granted while the client is closing, so that the close waits for its release. Runs before the
+    /// caller gets the guard.
     pub(super) fn start_bare(&self) -> Result<()> {
         let hold = self.hold()?;
         let mut code = Function::new(Kind::Bare, hold, unique_owner(), true);

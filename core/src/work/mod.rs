@@ -12,12 +12,12 @@
 //! step 2 (`locked.rs`).
 //!
 //! # The rules of stopping
-//! When in doubt, a close waits: a needless wait costs one grace period, whereas returning early loses work.
+//! When in doubt, closing the client waits: a needless wait costs one grace period, whereas returning early loses work.
 //!
 //! 1. While the session is healthy, a lock outlives the code that runs under it, for up to the grace period. If a function calls
 //!    `close`, the call returns, and the session ends when the function does. The caller's own block is released at once.
-//! 2. The code is told at once, by the loss of its guard. Only a planned stop lets a cleanup finish. Jobs, and the plain locks that
-//!    work may depend on, are told later (`running.rs`).
+//! 2. Running code is told to stop at once, by the loss of its guard. Only a planned stop lets its cleanup finish. Jobs are told
+//!    later, and so is code under a plain lock that a job or a loop's function may depend on (`running.rs`).
 //! 3. A loop holds or claims only what it can run now. A candidate does not campaign during its error handler, and another worker
 //!    serves a shard whose call hangs.
 //! 4. An outage ends no loop, and neither a stop nor an exit crashes one. An error is attributed to an outage if the lease has ended, or

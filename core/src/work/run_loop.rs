@@ -1,4 +1,5 @@
-//! The loop behind `run`: the caller's handle, and the side of the recipe's task (steps 1, 5 and 6 of the [overview](super)).
+//! The loop behind `run`. The caller takes work from a [`RunLoop`], and the recipe's task supplies it through a [`Dispatcher`]
+//! (steps 1, 5 and 6 of the [overview](super)).
 
 use std::convert::Infallible;
 use std::fmt;
@@ -47,11 +48,11 @@ pub struct RunLoop {
 /// The state that a loop shares with its task.
 struct State {
     control: Arc<Control>,
-    /// Closed when the task has ended.
+    /// The work that the recipe's task has offered to the caller. The channel closes when that task ends.
     offers: Mutex<mpsc::UnboundedReceiver<(Work, Guard)>>,
     /// `false` from when the caller takes a piece of work until it asks for the next.
     is_ready: watch::Sender<bool>,
-    /// Set before the task ends, unless it panics.
+    /// The result of the recipe's task. It is set before `offers` closes, and stays unset if the task panics.
     end: OnceLock<Result<()>>,
 }
 
@@ -128,7 +129,8 @@ impl State {
         }
         self.control.active.closed().await;
         let panicked = || Err(Error::internal("the task of a run loop panicked"));
-        // A close is a normal end for a job's loop, which has no result, and for a loop that was told to leave.
+        // Don't report `CLOSED` as an error for a job's loop, which has no result to return, or for a loop that was told to leave
+        // anyway.
         let expects_end = self.control.recipe == Recipe::Job || *self.control.is_leaving.borrow();
         match self.end.get().cloned().unwrap_or_else(panicked) {
             Err(error) if error.code() == ErrorCode::Closed && expects_end => Ok(None),
@@ -150,7 +152,8 @@ pub(crate) struct Loops(parking_lot::Mutex<Started>);
 
 #[derive(Debug, Default)]
 struct Started {
-    /// Empty only before the first loop.
+    /// The loops that have been started. Ended loops are pruned only when a new one is added, so this is empty only before the
+    /// first.
     loops: Vec<Weak<Control>>,
     first_leaves: bool,
 }
@@ -179,7 +182,7 @@ impl Loops {
             let end = task.await;
             delay.wait(end.as_ref().err()).await;
             drop(dispatcher.state.end.set(end));
-            // Closes the channel, now that the caller can find the end.
+            // Close the `offers` channel only now, so that the caller finds the result in `end` when it wakes up.
             drop(dispatcher);
         };
         // A panic needs no handler: it drops the locks and the channel, which wakes the caller.
@@ -201,7 +204,8 @@ impl Loops {
         self.0.lock().loops.iter().filter_map(Weak::upgrade).for_each(|control| control.leave());
     }
 
-    /// Also ends the first loop if it has not started yet, since a signal may arrive just before.
+    /// Ends all running loops. If none has been started yet, the first one will end at once, because a signal handler may call
+    /// this just before `run`.
     pub(crate) fn leave(&self) {
         self.0.lock().first_leaves = true;
         self.end_current();
@@ -234,7 +238,8 @@ impl Dispatcher {
         end
     }
 
-    /// Waits until the caller asks for more work. A lock that was granted while its error handler runs would keep others from working.
+    /// Waits until the caller asks for more work. A recipe calls this before it acquires again, so that it does not hold the lock
+    /// idle, and block other clients, while the caller's error handler runs.
     pub(crate) async fn ready(&self) {
         drop(self.state.is_ready.subscribe().wait_for(|is_ready| *is_ready).await);
     }
@@ -293,12 +298,13 @@ impl Dispatcher {
     }
 }
 
-/// A lock that the caller has. Dropping it gives the lock up.
+/// Resigns the lock when dropped, so that cancelling [`Dispatcher::offer`] tells the caller's function to stop.
 struct Owned(Arc<Hold>);
 
 impl Drop for Owned {
     fn drop(&mut self) {
-        // Keep the node even during a lapse that the holder has not seen, so that it gets time to stop.
+        // Keep the node for the grace period, so that the function has time to stop. Do this first, because the check below may
+        // turn a lapse that the function has not seen into a loss.
         if self.0.peek_loss().is_none() {
             self.0.keep_after_loss();
         }

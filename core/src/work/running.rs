@@ -1,13 +1,16 @@
-//! The code that runs under a client's locks, and the grace that it gets when the client is closed.
+//! Tracks the user code that runs under a client's locks, and gives it a grace period when the client is closed.
 //!
-//! 1. The close begins with a drain: no further work starts, and running code loses its guards, which tells it to stop. The client still
-//!    serves all other calls, so a function can store its last checkpoint. A loop's function or a job may depend on a plain
-//!    lock of any thread, so those are told only once no such work is running, or in step 2. A guard that is granted now
-//!    counts as running code. It may belong to any work, so it is never told while work is running.
-//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. A job
-//!    that a closing signal handler may have interrupted is told at once. Plain locks are told at two thirds too, unless
-//!    they are nested in running work. A job may depend on any of them. So once one has noticed, the job does not count, and only
-//!    nested locks still start.
+//! *Work* is a job, or a function of an election or of shards. A *plain lock* is a lock that the program has acquired directly.
+//! Code is *told to stop* by reporting its guard as lost.
+//!
+//! 1. The close begins with a *drain*: no further work starts, and running code is told to stop. The client still serves all
+//!    other calls, so a function can store its last checkpoint. Work may depend on a plain lock in any thread, so code under
+//!    plain locks is told to stop only once no work is running, or in step 2. A guard that is granted during the drain counts as
+//!    running code. It may belong to any work, so it stays held while work is running.
+//! 2. A job counts only if it finishes, so it keeps its guard for two thirds of the grace period. Then it is told to stop too. A
+//!    job that a closing signal handler may have interrupted is told at once. Code under plain locks is also told to stop after
+//!    two thirds, unless it is nested in running work. A job may depend on any such code. So once that code has seen its loss, no
+//!    running job is recorded as a success, and only nested code may still start under a plain lock.
 //! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an
 //!    earlier loss.
 //! 4. A loop or a job that step 1 has ended fails with `CLOSED` only after the close, because that error may well end the process. One
@@ -34,10 +37,12 @@ use crate::runtime::callback;
 use crate::session::TrackedNode;
 use crate::util::stderr;
 
-/// How long the errors that an exit causes are held back. The process has ended by then, unless it waits for the failing thread.
+/// How long `CLOSED` errors are delayed when the client is closed because the process is exiting (step 4). The process is
+/// normally gone by then, unless it waits for the thread that gets the error.
 pub(crate) const EXIT_DELAY: Duration = Duration::from_secs(3);
 
-/// `None` stands for a write that records the start or the end of a job.
+/// Everything that a close waits for, by unique key. A `None` entry is not user code, but a pending write of a job's start or
+/// end.
 type Entries = BTreeMap<u64, Option<Function>>;
 
 /// The code of one client that a close waits for.
@@ -46,7 +51,7 @@ pub(crate) struct Running {
     entries: watch::Sender<Entries>,
     is_draining: watch::Sender<bool>,
     is_exiting: AtomicBool,
-    /// The plain locks that step 2 has told. `None` until two thirds of the grace period have passed.
+    /// The plain locks whose code was told to stop in step 2. `None` until two thirds of the grace period have passed.
     interrupted: Mutex<Option<Vec<Arc<HeldNode>>>>,
 }
 
@@ -59,7 +64,7 @@ pub(crate) enum Kind {
     Locked,
     /// A block that the thread or task with this number has entered.
     Block(u64),
-    /// Unknown code, whose guard was granted during the drain.
+    /// A guard that was granted during the drain, and for which no function or block has been registered.
     Bare,
 }
 
@@ -67,11 +72,11 @@ pub(crate) enum Kind {
 #[derive(Debug)]
 pub(crate) struct Function {
     pub(crate) kind: Kind,
-    /// Identifies it to the calls that it makes.
+    /// The owner id by which calls from inside this code are recognized (`locks/scope.rs`).
     pub(crate) owner: u64,
     /// The thread that runs it, if that is known.
     pub(crate) thread: Option<u64>,
-    /// The owners of the code that it is nested in.
+    /// The owner ids of the functions, and of the thread, that enclose this code.
     callers: Vec<u64>,
     hold: Arc<Hold>,
     can_stop: bool,
@@ -99,18 +104,19 @@ impl Function {
         Function { kind, owner, thread, callers, hold, can_stop, has_called_close: false, watchdog: None }
     }
 
-    /// Lets a close wait for it.
+    /// Registers this code as running, so that closing the client waits until the returned value is dropped.
     ///
     /// # Errors
-    /// `CLOSED` if the drain has begun, unless it [may join](Function::may_join) code that the drain waits for.
+    /// `CLOSED` if the client is closing, unless running code may depend on this code; see [`may_join`](Function::may_join).
     pub(crate) fn register(self, context: &Context) -> Result<Registration> {
         let (running, key, mut admitted) = (context.shared::<Running>(), unique_owner(), Ok(()));
-        // Checked under the lock, so that a drain either sees the function or refuses it.
+        // Check and insert while `entries` is locked, so that a concurrent close either waits for this function or refuses it.
         running.entries.send_modify(|entries| {
             admitted = running.check_open().or_else(|_| running.admit(&self, entries));
             if admitted.is_ok() {
                 let function = entries.entry(key).or_default().insert(self);
-                // A plain lock may be held for microseconds, so it gets its task only in a drain.
+                // Don't spawn a watchdog task for a plain lock, which may be held for only microseconds. `begin_drain` spawns it
+                // if the client closes.
                 if !function.is_plain() {
                     function.watch(context, key);
                 }
@@ -119,17 +125,21 @@ impl Function {
         admitted.map(|()| Registration { running, key })
     }
 
-    /// Running code may need a further lock to finish, and a loop's function or a job may take it on any thread. A job that has its turn
-    /// joins too, because its start cannot hold an error back (step 4).
+    /// Returns whether this code may start during the drain, given that `other` is still running. That is allowed in three cases:
+    ///
+    /// - It is nested in `other`, which may need another lock to finish.
+    /// - `other` is work that has not been interrupted. Work may take a lock on any thread.
+    /// - It is a job that already has its turn. Refusing it would return `CLOSED` at once, without the delay of step 4.
     fn may_join(&self, other: &Function, is_work_interrupted: bool) -> bool {
         if self.kind == Kind::Bare {
-            // Any code may have asked for it. But threads that take turns with bare guards must not prolong the drain.
+            // Admit a bare guard if any registered code is running, because that code may have requested it. Other bare guards
+            // don't count, or threads that keep acquiring in turn would prolong the drain.
             return other.kind != Kind::Bare;
         }
         self.callers.contains(&other.owner) || (!other.is_plain() && !is_work_interrupted) || !self.is_plain()
     }
 
-    /// Returns whether it has suffered an unplanned loss, so that another client may hold its lock.
+    /// Returns whether this code's lock was lost other than by a planned stop, so that another client may hold it now.
     pub(crate) fn has_lost_its_lock(&self) -> bool {
         let node = self.node();
         !node.is_certain() && !node.is_resigning() && node.state() != HoldState::Released
@@ -139,11 +149,12 @@ impl Function {
         self.kind != Kind::Work
     }
 
-    /// Removes the entry when its grace period is over.
+    /// Spawns a task that removes the entry `key`, and warns, if this code is still running when its grace period ends.
     fn watch(&mut self, context: &Context, key: u64) {
         let (running, node) = (context.shared::<Running>(), self.node().clone());
         self.watchdog = context.spawn(async move {
-            // A lapse that nobody has seen starts no grace period, but must not prolong a close either.
+            // During a close, also stop waiting once the session may have expired. A lapse that the program has not seen starts
+            // no grace period, so `grace_ended` alone would keep the close waiting.
             let is_unprotected = async {
                 running.draining().await;
                 node.session().possible_expiry().await;
@@ -200,11 +211,13 @@ impl Drop for Registration {
     }
 }
 
-/// Does step 4 for one call.
+/// Delays a call's `CLOSED` error until the client has finished closing, so that the error cannot end the process during the
+/// drain (step 4).
 pub(crate) struct ClosedDelay(Option<Arc<Context>>);
 
 impl ClosedDelay {
-    /// To be called on the caller's thread.
+    /// Call this on the user's thread. It uses thread-local state to detect a call nested in running code, whose error must not
+    /// be delayed.
     pub(crate) fn new(context: &Arc<Context>) -> ClosedDelay {
         ClosedDelay((!context.shared::<Running>().includes(&current_owners())).then(|| context.clone()))
     }
@@ -221,13 +234,13 @@ impl ClosedDelay {
 }
 
 impl Running {
-    /// # Errors
-    /// `CLOSED` if the drain has begun.
+    /// Fails with `CLOSED` if the client has begun to close.
     pub(crate) fn check_open(&self) -> Result<()> {
         if *self.is_draining.borrow() { Err(Error::closed()) } else { Ok(()) }
     }
 
-    /// Decides whether `new` may start during the drain. Its guard is no longer bare.
+    /// Fails with `CLOSED` unless `new` may start during the drain. Also removes the `Kind::Bare` entry for the same guard, which
+    /// `new` replaces.
     fn admit(&self, new: &Function, entries: &mut Entries) -> Result<()> {
         let is_replaced = |it: &Function| it.kind == Kind::Bare && Arc::ptr_eq(&it.hold, &new.hold);
         entries.retain(|_, entry| !entry.as_ref().is_some_and(is_replaced));
@@ -236,7 +249,8 @@ impl Running {
         may_join.then_some(()).ok_or_else(Error::closed)
     }
 
-    /// Returns whether step 2 has stopped code that a job may depend on.
+    /// Returns whether code under a plain lock has noticed that the close told it to stop (step 2). A job may have depended on
+    /// that code.
     fn is_work_interrupted(&self) -> bool {
         self.interrupted.lock().iter().flatten().any(|lock| lock.is_loss_seen())
     }
@@ -246,12 +260,13 @@ impl Running {
         drop(self.is_draining.subscribe().wait_for(|is_draining| *is_draining).await);
     }
 
-    /// Notes that it is the end of the process that closes the client.
+    /// Records that the client is being closed because the process is exiting.
     pub(crate) fn note_exit(&self) {
         self.is_exiting.store(true, Ordering::Release);
     }
 
-    /// Does step 1, and forgets the code that `is_exempt`. Returns whether anything is left to wait for.
+    /// Starts the drain (step 1). The close will not wait for code that matches `is_exempt`. Returns whether anything is left to
+    /// wait for.
     pub(crate) fn begin_drain(&self, context: &Context, is_exempt: impl Fn(&Function) -> bool) -> bool {
         let is_first = !self.is_draining.send_replace(true);
         context.shared::<Admission>().require(Guard::start_bare);
@@ -293,7 +308,9 @@ impl Running {
         holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| cut_short(hold.held_node()));
     }
 
-    /// Forgets the job that has run under `node`, which stays held while the run is recorded, unless step 2 forbids that.
+    /// Unregisters the job that has just finished under `node`. The lock normally stays held, so that the run can be recorded.
+    /// But if the close has interrupted code that the job may depend on, the lock is given up and the run does not count (step
+    /// 2).
     pub(crate) fn end_work(&self, node: &Arc<HeldNode>) {
         let is_it = |it: &Function| !it.is_plain() && Arc::ptr_eq(it.node(), node);
         let key =
@@ -305,7 +322,8 @@ impl Running {
         drop(key.map(|key| self.remove(key)));
     }
 
-    /// Notes that a job starts within the calling code, whose guards it may watch instead of its own.
+    /// Records that the calling code is starting a nested job. That job may check an enclosing function's guard instead of its
+    /// own, so the loss of an enclosing lock must affect it too (`locks/held/lapse.rs`, step 3).
     pub(crate) fn nest_job(&self) {
         let (callers, entries) = (current_owners(), self.entries.borrow());
         let enclosing = entries.values().flatten().filter(|it| callers.contains(&it.owner));
@@ -321,26 +339,29 @@ impl Running {
         self.entries.borrow().values().flatten().any(|function| owners.contains(&function.owner))
     }
 
-    /// Like [`includes`](Running::includes), but ignores blocks. A block often surrounds a whole program, so having inherited its async
-    /// context does not mean that it is waiting for the caller.
+    /// Like [`includes`](Running::includes), but ignores blocks. A block often surrounds a whole program, so a task can inherit
+    /// the block's owner id even though the block is not waiting for that task.
     pub(crate) fn includes_function(&self, owners: &[u64]) -> bool {
         let is_caller = |it: &Function| owners.contains(&it.owner) && !matches!(it.kind, Kind::Block(_));
         self.entries.borrow().values().flatten().any(is_caller)
     }
 
-    /// Waits until all code that still runs has called `close`, as that of `callers` does now.
+    /// Marks the functions in `callers` as having called `close`, and waits until all other running code has ended or has called
+    /// `close` too.
     pub(crate) async fn others_ended(&self, callers: &[u64]) {
         self.entries.send_modify(|entries| {
             entries.values_mut().flatten().for_each(|it| it.has_called_close |= callers.contains(&it.owner));
         });
-        // Work that waits for the others must not keep them from stopping.
+        // Tell code under plain locks to stop. It may have been spared for the sake of the calling work, which is now waiting for
+        // it to end.
         self.stop(Function::is_plain);
         let has_called_close =
             |entry: &Option<Function>| entry.as_ref().is_some_and(|it| it.has_called_close);
         drop(self.entries.subscribe().wait_for(|entries| entries.values().all(has_called_close)).await);
     }
 
-    /// Does steps 2 and 3.
+    /// Waits up to `grace` for the running code to end, and tells the remaining code to stop after two thirds of that time (steps
+    /// 2 and 3).
     pub(crate) async fn drain(&self, grace: Duration) {
         if self.is_idle_within(grace * 2 / 3).await {
             return;
@@ -367,7 +388,8 @@ impl Running {
     }
 }
 
-/// Tells the code under `node` to stop. A job hears of it first, so that the close waits for what it has to record.
+/// Tells the code under `node` to stop. For a job, first starts the write that takes back its attempt, so that the close is
+/// already waiting for that write when the job ends.
 fn cut_short(node: &Arc<HeldNode>) {
     if let Some(run) = node.job_run().filter(|_| node.is_current()) {
         run.note_cut_short();

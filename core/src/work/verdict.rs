@@ -1,4 +1,4 @@
-//! What follows when a function has ended.
+//! Decides how a loop continues after the user's function has ended.
 
 use std::time::Duration;
 
@@ -51,11 +51,11 @@ pub(crate) enum Recipe {
 /// What had happened by the time a function ended.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Circumstances {
-    /// Its lock was lost, or its loop was ending.
+    /// The function's lock was lost, or its loop was ending.
     pub(super) was_stopped: bool,
-    /// It exceeded its `max_hold`.
+    /// The function exceeded its `max_hold`.
     pub(super) was_overdue: bool,
-    /// Its error may come from an outage.
+    /// The function's error may have been caused by an outage.
     pub(super) was_cut_off: bool,
 }
 
@@ -81,8 +81,8 @@ impl Ruling {
             (Returned, ..) => (Verdict::Continue, was_overdue),
             _ if was_overdue && on_error == OnError::Retry => (Verdict::Report, true),
             (Interrupted(_), _, true) => (Verdict::Continue, was_overdue),
-            // Only print the error of a shard that was told to stop. Libraries wrap a cancellation in too many ways to recognize
-            // it.
+            // If a shard's function fails after it was told to stop, print the error but keep the loop running. The error may
+            // just be a wrapped cancellation, and libraries wrap those in too many ways to recognize them.
             (Failed(_), Recipe::Shards, true) => (Verdict::Continue, true),
             _ if on_error == OnError::Retry => (Verdict::Report, true),
             _ if was_cut_off => (Verdict::Continue, true),
@@ -100,7 +100,8 @@ impl Backoff {
     pub(crate) const MIN: Duration = Duration::from_secs(1);
     const MAX: Duration = Duration::from_secs(30);
 
-    /// Returns the pause after a function that ran for this long.
+    /// Updates and returns the delay before the next call. It doubles with each consecutive failure, and starts over after a
+    /// success or a long run.
     pub(super) fn after(&mut self, has_failed: bool, ran_for: Duration) -> Duration {
         self.0 = match has_failed {
             true if ran_for > Self::MAX => Self::MIN,

@@ -12,8 +12,8 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Model, Reply};
 use crate::session::{Entry, Moment};
 
-/// A handle's options about values, apart from the format. They are passed along with each change, so handles with different
-/// bounds may share a node and even a write.
+/// A handle's default value and bounds. They are passed along with each change, so handles with different bounds may share a node
+/// and even a write.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Bounds {
     /// The value of a missing or empty node.
@@ -89,8 +89,8 @@ pub(crate) struct Change {
 impl Change {
     /// Returns the value after this change of `before`, or `None` if there is nothing to write.
     fn apply(self, format: CounterFormat, before: i64) -> Result<Option<i64>> {
-        // Widen the bounds to include the current value, which another handle may have put outside them. It may then stay there
-        // or move towards the bounds.
+        // Widen the bounds to include the current value, because a handle with other bounds may have stored a value outside this
+        // handle's. A change may then keep that value or move it towards the bounds, but not further away.
         let bounds =
             Bounds { min: self.bounds.min.min(before), max: self.bounds.max.max(before), ..self.bounds };
         let result = match self.update {
@@ -122,7 +122,7 @@ pub(crate) struct Applied {
     pub(crate) written: bool,
 }
 
-/// The recipient of an outcome, with the part of the outcome that it gets.
+/// The channel to the caller of a change. The variant selects which part of the outcome the caller receives.
 #[derive(Debug)]
 pub(crate) enum CounterReply {
     /// Gets the value after the change.
@@ -174,7 +174,8 @@ pub(crate) enum Content {
 #[derive(Debug)]
 pub(crate) struct Foreign {
     data: Vec<u8>,
-    /// The bytes as a binary number, if they are text of the right length. Used only for callers that chose the format.
+    /// The data decoded as a binary number, if it looks like text but has the length of one. Only callers that chose the format
+    /// explicitly get this value instead of the error.
     binary: Option<i64>,
     error: Error,
 }

@@ -39,9 +39,10 @@ struct Deletion {
     reset: Change,
     /// The transaction that created the node, once it has been read.
     czxid: Option<i64>,
-    /// The stripes of the first listing, which hold all that was flushed before the call.
+    /// The stripes that the first listing found. They contain every add that was flushed before the call, so they must be deleted
+    /// or merged.
     first_stripes: Option<BTreeSet<String>>,
-    /// Whether a transaction of step 3 is unanswered, and so may have been applied.
+    /// Whether the transaction that deletes the counter (step 3) was sent but not answered, and so may have been applied.
     is_in_doubt: bool,
     stalls: usize,
 }
@@ -116,7 +117,8 @@ impl Deletion {
                 if deadline.is_once() {
                     self.context.connected_now()?;
                 }
-                // With timeout 0, both steps share one session timeout.
+                // Reuse the `bounded` deadline, so that with a timeout of 0 the delete and this reset together take at most one
+                // session timeout.
                 let reset = self.ledger.request(&self.context, bounded, self.reset, CounterReply::Done)?;
                 reset.await.unwrap_or_else(|_| Err(Error::internal("a change was dropped unanswered")))
             }
@@ -128,7 +130,8 @@ impl Deletion {
         }
     }
 
-    /// Makes one attempt after another. Returns `false` if the node is a directory.
+    /// Retries until the counter's node is deleted. Returns `false` if the node must stay, as when it has unrelated children
+    /// (step 5).
     async fn remove(&mut self, retry: Retry) -> Result<bool> {
         loop {
             let session = self.context.session(retry).await?;
@@ -174,7 +177,8 @@ impl Deletion {
         let stripes = names.iter().filter(|name| is_stripe(name));
         let first_stripes = self.first_stripes.get_or_insert_with(|| stripes.cloned().collect());
         let has_first_stripes = names.iter().any(|name| first_stripes.contains(name));
-        // Keep an unpinned node at version -1, because its delete would be unconditional.
+        // Keep the node if it has unrelated children. Also keep it if it has no pin and its version is -1: ZooKeeper takes -1 as
+        // "any version", so the delete could hit a node that was recreated meanwhile.
         let stays = pin.is_none() && node.version == -1 || !link.delete_placeholders(path, &others).await?;
         if stays && !has_first_stripes {
             return Ok(Attempt::IsDirectory);

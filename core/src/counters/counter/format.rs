@@ -131,7 +131,7 @@ pub(super) fn text_error(path: &str, data: &[u8]) -> Error {
     )
 }
 
-/// Returns the value of a counter with these bytes, if they can be one of any format.
+/// Guesses the value of a counter whose format is unknown. Returns `None` if the bytes fit no format.
 ///
 /// The formats are ambiguous, so this prefers text: a binary number whose bytes are all printable would be above half a billion.
 pub(crate) fn likely_value(data: &[u8]) -> Option<i64> {

@@ -60,7 +60,7 @@ pub use watch::CounterWatch;
 #[derive(Clone)]
 pub struct Counter {
     context: SharedContext,
-    /// The error is boxed, because a program may have a counter for each user.
+    /// The error is boxed to keep `Counter` small, because a program may have a counter for each of its users.
     path: Result<ZnodePath, Box<Error>>,
     encoding: Encoding,
     bounds: Bounds,

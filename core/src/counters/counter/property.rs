@@ -1,4 +1,4 @@
-//! The property of a counter's bytes; see `parsers/`.
+//! The property test for parsing a counter's data; see `parsers/`.
 
 use super::change::{Bounds, Change, Update};
 use super::format::{CounterFormat, likely_value};

@@ -46,7 +46,7 @@ impl std::fmt::Debug for UniqueNumbers {
 #[derive(Debug)]
 struct Source {
     counter: Counter,
-    /// The number of numbers in a block.
+    /// How many numbers are reserved at a time.
     size: i64,
     blocks: Mutex<Blocks>,
 }
@@ -176,7 +176,8 @@ impl Blocks {
         Blocks { current: 1..=0, next: None, generation }
     }
 
-    /// Takes a number, or returns the reservation that the caller has to wait for. Requests the next block in time.
+    /// Takes a number, or returns the reservation that the caller has to wait for. Prefetches the next block once half of the
+    /// current block is used.
     fn take(&mut self, source: &Source) -> Result<Result<i64>, Reservation> {
         let generation = source.counter.checked().map_or(0, |(context, _)| context.supervisor().generation());
         if generation != self.generation {

@@ -27,9 +27,10 @@ pub(super) struct Adder {
     pending: Mutex<Pending>,
     /// Wakes the task when it has to write sooner.
     wake: Notify,
-    /// The name of a stripe that is being created.
+    /// The name of the stripe that is being created, kept so that a retry after a lost response uses the same name.
     pub(super) next_name: Mutex<Option<String>>,
-    /// The names of all stripes as last seen, if one request can read them.
+    /// The stripes' names from the last sum, so that the next sum can read them along with its listing. Empty if there are too
+    /// many for one request.
     pub(super) stripes: Mutex<Arc<Vec<String>>>,
     /// Held during a merge, because concurrent merges would conflict.
     pub(super) merging: tokio::sync::Mutex<()>,
@@ -44,9 +45,10 @@ struct Pending {
     /// The flushes that wait for the write of `unwritten`.
     flushes: Vec<oneshot::Sender<Result<()>>>,
     running: bool,
-    /// The value that the write in flight gives the stripe. Its delta is no longer in `unwritten`.
+    /// The value that the stripe will have after the write in flight. That write's delta is no longer included in `unwritten`.
     in_flight: Option<i128>,
-    /// The stripe as this client last wrote it. `None` while a write has it, or if there is none.
+    /// The stripe as this client last wrote it. `None` if there is no stripe, or while it is moved into the `Batch` being
+    /// written.
     stripe: Option<Stripe>,
     /// Whether anything was added since the last check for idle stripes.
     is_used: bool,
@@ -156,7 +158,8 @@ impl Adder {
         self.pending.lock().is_idle()
     }
 
-    /// Starts to write everything now. The answer comes when it has been written, or at once with an unreported error.
+    /// Starts writing all pending adds now. The returned answer completes when they are written, or fails at once if an earlier
+    /// write left an unreported error.
     pub(super) fn flush(&self) -> Answer<()> {
         self.request_flush(&mut self.pending.lock())
     }
@@ -200,7 +203,7 @@ impl Adder {
         earlier
     }
 
-    /// Takes the stripes that other clients may merge from now on.
+    /// Removes and returns this client's stripes, so that a closing client can release them for merging.
     pub(super) fn take_stripes(&self) -> impl Iterator<Item = Stripe> {
         let mut pending = self.pending.lock();
         [pending.stripe.take(), pending.given_up.take()].into_iter().flatten()
@@ -233,7 +236,7 @@ impl Adder {
         pending.is_idle() && pending.stripe.is_none() && pending.given_up.is_none()
     }
 
-    /// Starts to write everything now, without an answer.
+    /// Starts writing all pending adds now, without waiting for the result.
     pub(super) fn flush_in_background(&self) {
         let mut pending = self.pending.lock();
         if pending.running {
@@ -311,7 +314,8 @@ impl Adder {
         if pending.due.is_none_or(|due| due > Instant::now()) {
             return Next::WaitUntil(pending.due);
         }
-        // Clamp the delta, because going from a very low value to a very high one can take more than one 64-bit write.
+        // Clamp the delta to an `i64`, and leave the rest for the next write. The distance from a very low value to a very high
+        // one may not fit in 64 bits.
         let delta = pending.unwritten.clamp(i64::MIN.into(), i64::MAX.into());
         pending.unwritten -= delta;
         pending.in_flight = Some(pending.written() + delta);

@@ -30,7 +30,7 @@ pub(crate) struct Adders {
 struct AddersByPath {
     /// The client is being closed.
     closed: bool,
-    /// Ordered, so that they are flushed in the same order in each run.
+    /// A `BTreeMap`, so that the adders are flushed in a deterministic order.
     adders: BTreeMap<ZnodePath, Arc<Adder>>,
     /// `true` while [`tidy`] runs.
     is_tidied: bool,
@@ -69,7 +69,8 @@ impl Adders {
 }
 
 impl AddersByPath {
-    /// Forgets the adders that nobody uses. Returns whether none is left: the next one starts another [`tidy`].
+    /// Drops the adders that have no handle and no remaining work. Returns `true` if none is left. The [`tidy`] task then exits,
+    /// and is restarted for the next adder.
     fn forget_unused(&mut self) -> bool {
         self.adders.retain(|_, adder| Arc::strong_count(adder) > 1 || !adder.is_empty());
         self.is_tidied = !self.adders.is_empty();
@@ -124,7 +125,7 @@ async fn tidy(shared: Arc<Mutex<AddersByPath>>, context: Weak<Context>, period: 
     }
 }
 
-/// Deletes persistent nodes, over as many connections and sessions as that takes.
+/// Deletes persistent nodes, retrying across lost connections and expired sessions.
 async fn delete(supervisor: &Supervisor, paths: &[String]) {
     while let Ok(session) = supervisor.session().await {
         join_all(paths.iter().map(|path| session.delete(path.as_str().into()))).await;

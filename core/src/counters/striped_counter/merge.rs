@@ -13,7 +13,8 @@ use crate::session::{BatchedLink, Entry, Fault, Link, Refusal};
 use crate::util::random;
 
 impl Adder {
-    /// Starts to merge the stripes of a snapshot whose owners are gone, if there are any.
+    /// Starts a task that merges the abandoned stripes in `snapshot`. Returns `None` if there are none, or the client is
+    /// disconnected.
     pub(super) fn merge_seen(
         self: &Arc<Self>,
         context: &Context,
@@ -38,7 +39,7 @@ impl Adder {
         })
     }
 
-    /// Merges the stripes beside `own` whose owners are gone at the time `now`, as `ledger/cleanup.rs` describes.
+    /// Merges the stripes other than `own` that are abandoned at the time `now`, following the policy in `ledger/cleanup.rs`.
     pub(super) async fn merge_others(self: Arc<Self>, link: Arc<BatchedLink>, own: String, now: i64) {
         let _merging = self.merging.lock().await;
         let Ok(mut names) = shuffled_children(&link, self.path(), is_stripe).await else { return };
@@ -50,7 +51,8 @@ impl Adder {
         }
     }
 
-    /// Merges the stripe that this client has given up. It is tried again later unless the stripe is gone.
+    /// Merges the idle stripe that this client has given up. If that fails and the stripe still exists, it is kept for the next
+    /// call.
     pub(super) async fn merge_given_up(&self, context: &Context) {
         let link = context.connected_now().ok().and_then(|session| session.linked_now());
         let (Some(link), Some(name)) = (link, self.given_up()) else { return };

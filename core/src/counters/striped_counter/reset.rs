@@ -1,9 +1,10 @@
 //! Implements `sum_then_reset`: returns the sum and subtracts it, so that each add is in the result of exactly one call.
 //!
 //! 1. Read the base and all stripes (`sum.rs`). If the sum is 0, there is nothing to take. Otherwise pin the base (`ledger/pin.rs`).
-//! 2. One `multi` deletes the pin, subtracts the sum from the base, on condition that the base has not changed since, and creates a stripe
-//!    that holds 0 and has an owner: the receipt. Stripes are never reset, so a flush and this do not wait for each other: what is
-//!    flushed after step 1 is in the next sum. If the write is refused, another client has merged stripes or has taken the sum: go to 1.
+//! 2. One `multi` deletes the pin, subtracts the sum from the base, on condition that the base has not changed since, and creates
+//!    the *receipt*, a stripe that holds 0 and has a `live` child. Stripes are never reset, so flushes do not conflict with this
+//!    write: whatever is flushed after step 1 is in the next sum. If the write is refused, another client has merged stripes or
+//!    has taken the sum: go to 1.
 //! 3. If the reply is lost: delete the pin, and read the receipt. If it exists, the sum was taken. Otherwise it was not and never will
 //!    be, because the pin is gone: go to 1.
 //! 4. Delete the receipt. If the process is killed first, the receipt is merged like any other abandoned stripe.
@@ -134,7 +135,7 @@ impl Adder {
         is_sent.store(false, Ordering::Relaxed);
         if is_subtracted {
             pin.forget();
-            // If this fails, the receipt is merged later.
+            // Delete the receipt in the background (step 4). If that fails, it is later merged like any abandoned stripe.
             let _detached = context.spawn(async move {
                 let delete = [&owner, &receipt].map(|path| Write::Delete { path, version: None });
                 link.multi(&delete).await.map(drop)

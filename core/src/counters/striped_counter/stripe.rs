@@ -46,7 +46,7 @@ impl Stripe {
 impl Adder {
     /// Adds a batch to the stripe of this client. After any error but `INDETERMINATE` the batch was not added.
     pub(super) async fn write(self: &Arc<Self>, context: &Arc<Context>, batch: &mut Batch) -> Result<()> {
-        // The delta is 0 if a flush only waits for the write that has just been made.
+        // Write nothing if the delta is 0. That happens when a flush was only waiting for the previous write.
         while batch.delta != 0 {
             let session = context.session(Retry::UntilDone).await?;
             let Ok(link) = session.link().await else { continue };
@@ -95,10 +95,9 @@ impl Adder {
         Ok(())
     }
 
-    /// Does steps 3 and 4: determines the outcome of the write of `data` after its connection was lost.
+    /// Finds out whether the write of `data` was applied, after its connection was lost (steps 3 and 4).
     ///
-    /// Only the stripe can tell. If it is missing, the outcome is unknown, because it was merged or deleted with or without the
-    /// write.
+    /// The stripe's content is the only evidence. If the stripe has been merged or deleted, this fails with `INDETERMINATE`.
     async fn resolve(
         &self,
         context: &Context,
@@ -124,8 +123,8 @@ impl Adder {
             let (written, entry) = join(link.multi(&rewrite), link.get(path)).await;
             // Decide by the stripe's content, because the rewrite can be refused whether or not the lost write was applied.
             let lost = |fault: &Fault| matches!(fault, Fault::Unknown | Fault::Gone);
-            // The lost write can no longer be applied if its condition is now false, or if its session has done a quorum sync
-            // since.
+            // The lost write can no longer be applied if the stripe's version has changed, or if the quorum sync above was made
+            // in the session that sent the write.
             let cannot_come = |entry: &Entry| {
                 written.is_ok() || entry.version != stripe.version || session.id() == sent_over
             };
@@ -156,7 +155,8 @@ impl Adder {
         context: &Arc<Context>,
         link: &Arc<BatchedLink>,
     ) -> Result<Option<Stripe>, ParentsError> {
-        // Use a multi-read, so that a server too old to sum fails here, before anything is written.
+        // Read the base with a multi-read, which `sum` also needs. On a server that is too old for it, the add then fails before
+        // anything is written.
         let base = link.read_all(&[Read::Data(self.path())]).await.map_err(ParentsError::Fault)?.pop();
         match base.unwrap_or(Err(Fault::Unknown)).and_then(Found::entry) {
             Ok(base) => drop(Part::read(self.path(), "", &base).map_err(ParentsError::Refused)?),
@@ -213,8 +213,8 @@ impl Adder {
         }
     }
 
-    /// Writes 0 to an empty base node. `base` was read after `stripe` was created, so checking the stripe ties the write to that
-    /// node.
+    /// Writes 0 to an empty base node. The transaction also checks that `stripe` exists, so that it cannot write to a node that
+    /// was deleted and recreated. For that to hold, `base` must have been read after `stripe` was created.
     async fn fill_base(&self, link: &Link, base: &Entry, stripe: &str) -> Result<(), Fault> {
         mark(link, self.path()).await?;
         let zero = CounterFormat::I64.encode(0);
@@ -242,7 +242,7 @@ impl Adder {
     }
 }
 
-/// Returns the stripe's version after a write of the version `before`.
+/// Returns the stripe's new version after a successful write. `before` is its previous version.
 fn version_of(written: &[Written], before: i32) -> i32 {
     match written {
         [Written::Set { version, .. }] => *version,

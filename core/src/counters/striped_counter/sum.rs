@@ -1,7 +1,7 @@
 //! Reads the base and all stripes.
 //!
-//! 1. Behind a quorum sync, one multi-read gets the names of the children, the base, and the stripes that the previous sum saw. If the names
-//!    are the same, this is the counter at one moment. Otherwise it is repeated with the new names.
+//! 1. Behind a quorum sync, one multi-read gets the names of the children, the base, and the stripes that the previous sum saw.
+//!    If the names are the same, the result is an atomic snapshot of the counter. Otherwise it is repeated with the new names.
 //! 2. If there are too many stripes for one request, or they keep changing, read the base and then the stripes in pages. If no
 //!    stripe is missing, none had been merged into the base, so each add counts once. Reading the base first ensures that no
 //!    stripe is older than a sum that was subtracted.
@@ -26,7 +26,7 @@ use crate::op::Retry;
 use crate::session::parents::ParentsError;
 use crate::session::{Entry, Fault, Found, Link, QuorumSync, Read, Refusal};
 
-/// The number of attempts at step 1 before step 2.
+/// How often the single-request read (step 1) is tried before falling back to reading in pages (step 2).
 const MAX_ATTEMPTS: usize = 8;
 
 /// A stripe of version 1 is a bare number of 8 bytes. Later versions have another length, and begin with this name and their version.
@@ -129,15 +129,16 @@ impl Adder {
         }
     }
 
-    /// Reads the stripes in pages (steps 2 and 3). `seen` holds those read since the quorum sync. Returns `None` if one is
-    /// missing.
+    /// Reads the stripes in pages (steps 2 and 3). `seen` caches the stripes that this sum has already read. Returns `None` if a
+    /// stripe is missing, because it was merged meanwhile.
     async fn read_in_pages(
         &self,
         link: &Link,
         names: &[String],
         seen: &mut BTreeMap<String, Part>,
     ) -> Result<Option<Vec<Part>>, ParentsError> {
-        // Judge by a time in the future, so that stripes that others begin to merge during this read also count as abandoned.
+        // Don't read abandoned stripes again. Test for that at a time `KEEP / 2` ahead, to also cover the stripes that become old
+        // enough for other clients to merge during this read.
         let youngest = seen.values().map(|part| part.mtime).max().unwrap_or(0);
         let soon = youngest.saturating_add(KEEP.as_millis() as i64 / 2);
         let may_change = |part: &Part| !is_left_behind(part.has_children, part.mtime, soon);

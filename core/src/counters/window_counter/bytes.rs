@@ -84,7 +84,7 @@ fn read_number(data: &mut &[u8]) -> Option<u64> {
         let (byte, rest) = data.split_first()?;
         *data = rest;
         let bits = u64::from(byte & 0x7f);
-        // The tenth group has room for one bit.
+        // Reject a number that overflows 64 bits: only one bit of the tenth group fits.
         if bits << shift >> shift != bits {
             return None;
         }

@@ -12,8 +12,8 @@
 //! An event that seems to lie in the future was recorded by a client that knew the time less exactly, or under an earlier
 //! leader's clock. The next add moves it to the current bucket, so it counts for at most one more window.
 //!
-//! A node with another window or other buckets is taken over when none of its events counts any more, or by a reset. Until then it is
-//! refused: its events cannot be counted in this window.
+//! If the node was written with a different window or number of buckets, its events cannot be counted in this client's window,
+//! and calls fail. This client can take the node over once all those events have expired, or by a reset.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -58,7 +58,7 @@ impl Window {
     /// Returns the number of events in the node that count at this moment.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if there are any, and they belong to another window.
+    /// `INVALID_ARGUMENT` if the node has unexpired events that were recorded with a different window.
     pub(super) fn count_own(&self, events: &Events, now: Moment) -> Result<u64> {
         let Some((other, path)) = events.other.as_deref() else { return Ok(self.count(events, now)) };
         if other.count(events, now) == 0 {
@@ -106,7 +106,8 @@ impl Window {
 pub(crate) struct Events {
     pub(super) buckets: VecDeque<(u64, u64)>,
     pub(super) total: u64,
-    /// The window of the node and its path, if it is not the window of this client.
+    /// Set if the node was written with a different window than this client's: that window, and the node's path for the error
+    /// message.
     other: Option<Box<(Window, String)>>,
 }
 
@@ -134,7 +135,8 @@ impl Events {
         self.record(last, moved);
     }
 
-    /// Adds events to a bucket that is not before the last one. The total must fit in 64 bits.
+    /// Adds `count` events to `bucket`, which must not be older than the newest bucket. The caller must ensure that the total
+    /// fits in 64 bits.
     pub(super) fn record(&mut self, bucket: u64, count: u64) {
         self.total += count;
         match self.buckets.back_mut() {

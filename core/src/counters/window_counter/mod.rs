@@ -229,7 +229,7 @@ async fn count(
     if let Some(now) = context.server_time(&session) {
         return window.count_own(&events, now);
     }
-    // The time is unknown, so count through the ledger, which learns the time before it evaluates a request.
+    // The leader's time is unknown, so send the count through the ledger, which fetches that time before it evaluates a request.
     let answer = ledger.request(context, Deadline::Never, Change::Count, |caller| caller)?;
     answer.await.unwrap_or_else(|_| Err(Error::internal("a count was dropped unanswered")))
 }

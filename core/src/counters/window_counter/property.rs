@@ -1,4 +1,4 @@
-//! The property of a window counter's bytes; see `parsers/`.
+//! The property test for parsing a window counter's node; see `parsers/`.
 
 use std::time::Duration;
 

@@ -1,10 +1,11 @@
 //! Deletes a page of nodes, each only if it is the node that was read: step 4 of the sweep.
 //!
-//! A version check is not enough, because a recreated node may reach the same version and hold live data. Unlike the pins of
-//! `ledger/pin.rs`, these are batched, are ephemeral, and all have the same name, so that sweeps exclude each other.
+//! A version check is not enough, because a recreated node may reach the same version and hold live data. So each node is first
+//! pinned with a child. Unlike the pins of `ledger/pin.rs`, a sweep's pins are batched, are ephemeral, and all have the same
+//! name, so that sweeps exclude each other.
 //!
-//! 1. Create an ephemeral child, the *pin*. Nobody else deletes it, so nobody else can delete the node. If another sweep has pinned
-//!    the node, leave it to that one. The record of a client needs no pin, because its name is never used again.
+//! 1. Create an ephemeral child, the *pin*. Nobody else deletes it, so nobody else can delete the node. If another sweep has
+//!    pinned the node, leave it to that one. A client's dedupe record needs no pin, because its name is never used again.
 //! 2. Read the node, and compare its version and the transaction that created it.
 //! 3. One transaction deletes the pin, the parts, and the node on condition of its version. The server refuses that if a client has written
 //!    the node or created a child.
@@ -23,7 +24,8 @@ use crate::once;
 use crate::path::{SWEEP_PIN, name_of};
 use crate::session::{BatchedLink, Fault, Link, NodeMode, Refusal, Session, Write};
 
-/// Held while a client may have pins, because two sweeps in one session could not tell their pins apart.
+/// A lock that lets only one sweep of a client have pins at a time, because two sweeps in one session could not tell their pins
+/// apart.
 #[derive(Default)]
 struct Pinning(Arc<Mutex<()>>);
 
@@ -82,7 +84,8 @@ async fn pin_and_delete(
             found.and_then(|found| (found == (czxid, version)).then_some(()).ok_or(Refusal::BadVersion));
     }
 
-    // Compare a job's record by its creation too, because a job that is forgotten and runs again can reach the same version.
+    // Also check the `czxid` of a job's record. If the job was forgotten and has run again, the new record can have the same
+    // version.
     let records =
         pinned.iter().flat_map(|index| garbage[*index].parts.iter().map(move |part| (*index, part)));
     let records: Vec<_> = records.filter(|(_, (path, ..))| name_of(path) == once::RECORD).collect();
@@ -110,7 +113,7 @@ async fn pin_and_delete(
     Ok(outcomes)
 }
 
-/// Returns the writes of step 3.
+/// Returns the transaction that deletes the pin, the node's parts and the node itself (step 3).
 fn deletes<'a>(node: &'a Garbage, pin: Option<&'a str>) -> Vec<Write<'a>> {
     let nodes =
         node.parts.iter().map(|(path, version, _)| (path, *version)).chain([(&node.path, node.version)]);

@@ -66,7 +66,7 @@ struct Sweep<'a> {
     reported: Option<Instant>,
 }
 
-/// Nodes of one level whose children are not done yet.
+/// A batch of nodes at one depth of the tree, whose children are still being swept.
 #[derive(Default)]
 struct Page {
     /// The nodes, each with the index of its parent in the page above.
@@ -106,7 +106,8 @@ impl Sweep<'_> {
         Ok(())
     }
 
-    /// Lists the children of the next nodes of a page: of one, or of as many as fill a page.
+    /// Lists the children of the page's next nodes. Takes as many nodes as have at most [`PAGE`] children in total, but at least
+    /// one.
     async fn list_children(&mut self, page: &mut Page) -> Result<()> {
         let (mut parents, mut children) = (Vec::new(), 0);
         for (index, (_, node)) in page.nodes.iter().enumerate().skip(page.listed) {
@@ -216,7 +217,8 @@ impl Sweep<'_> {
         Ok(())
     }
 
-    /// Returns the nodes that have no operator's ACL, and counts the others as refused.
+    /// Filters out the nodes with an ACL that this client could not recreate, such as one that an operator has set, and counts
+    /// them as refused.
     async fn unprotected(&mut self, garbage: Vec<(usize, Garbage)>) -> Result<Vec<(usize, Garbage)>> {
         if garbage.is_empty() {
             return Ok(garbage);

@@ -1,4 +1,4 @@
-//! Decides whether a node has expired (step 3). Only data in a format of this release can prove that.
+//! Decides whether a node has expired (step 3). Data in a format that this release does not know never counts as expired.
 //!
 //! An empty node is deleted only if the caller asks for it, because servers do not reveal whether it is a container, such as a
 //! lock's directory, or a persistent node that another program needs.
@@ -38,9 +38,9 @@ enum Content {
     Empty {
         had_children: bool,
     },
-    /// The record of a job, or a control that holds no operator's wish, which was written at this time.
+    /// A job's record, or its control node if the job is neither paused nor triggered. Contains the time of the last write.
     Run(i64),
-    /// The key of a job, whose record was written at this time.
+    /// The directory of a job's key. Contains the time at which its record or control node was last written.
     OnceKey(i64),
     /// Data that never expires, or that belongs to a session or to another program.
     Other,
@@ -66,7 +66,8 @@ impl Garbage {
 impl Content {
     fn read(name: &str, entry: &Entry) -> Content {
         let data = &entry.data[..];
-        // Keep ephemeral nodes, and nodes at version -1, whose delete would be unconditional.
+        // Never sweep an ephemeral node, or a node whose version has wrapped to -1. ZooKeeper takes -1 as "any version", so that
+        // delete would be unconditional.
         if entry.owner != 0 || entry.version == -1 {
             return Content::Other;
         }

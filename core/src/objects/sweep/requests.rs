@@ -39,7 +39,8 @@ pub(super) async fn check_acl(
     options: &ClientOptions,
     node: &Garbage,
 ) -> Result<Result<(), Refusal>, Fault> {
-    // Skip the check for records, whose names are never reused, and for miss guard keys, which the servers delete anyway.
+    // Skip the check where no ACL is worth preserving: a dedupe record's name is never reused, and the servers delete a miss
+    // guard's keys anyway.
     if matches!(node.kind, Kind::Record | Kind::MissKey) {
         return Ok(Ok(()));
     }
@@ -50,7 +51,7 @@ pub(super) async fn check_acl(
     })
 }
 
-/// Applies the writes for each node together or not at all. There may be none for a node.
+/// Applies each node's writes atomically. `writes` has one list for each node, which may be empty.
 pub(super) async fn write(link: &Link, writes: &[Vec<Write<'_>>]) -> Outcomes<()> {
     concatenated(join_all(writes.chunks(TRANSACTION).map(|writes| write_together(link, writes))).await)
 }
@@ -67,7 +68,7 @@ async fn transaction(link: &Link, writes: &[Write<'_>]) -> Result<Result<(), Ref
     answered(link.multi(writes).await.map(drop).map_err(|fault| fault.fault))
 }
 
-/// Separates a refusal from the end of the connection or the session.
+/// Moves a refusal into the inner `Result`, so that `?` propagates only a lost connection or session.
 pub(super) fn answered<T>(outcome: Result<T, Fault>) -> Result<Result<T, Refusal>, Fault> {
     match outcome {
         Err(Fault::Refused(refusal)) => Ok(Err(refusal)),

@@ -25,7 +25,8 @@ impl Job {
         )
     }
 
-    /// Asks so long after the first night. Returns the scheduled time of a run that starts, likewise. The run fails at once.
+    /// Asks for the job `elapsed` milliseconds after its first scheduled time. If a run starts, returns its scheduled time
+    /// relative to the same origin. The run fails at once.
     fn ask(&mut self, elapsed: i64) -> Result<i64, SkipReason> {
         let (night, last) = (at("2027-01-09T02:00Z"), self.last.as_ref());
         let now = night + elapsed;
