@@ -29,13 +29,13 @@ pub(crate) fn is_stripe(name: &str) -> bool {
 }
 
 /// Returns the path of the child that keeps the stripe at `path` from being merged.
-pub(super) fn live_of(path: &str) -> String {
+pub(super) fn live_marker_path(path: &str) -> String {
     format!("{path}/{LIVE}")
 }
 
 /// Returns whether a stripe is abandoned: it has no `live` child, or has not been written for [`KEEP`]. Times are milliseconds
 /// since 1970, by the leader's clock.
-pub(super) fn is_left_behind(has_children: bool, mtime: i64, now: i64) -> bool {
+pub(super) fn is_abandoned_stripe(has_children: bool, mtime: i64, now: i64) -> bool {
     !has_children || now.saturating_sub(mtime) > KEEP.as_millis() as i64
 }
 
@@ -48,7 +48,7 @@ pub(crate) async fn merge_stripes(
     dry_run: bool,
 ) -> Result<Vec<String>, Fault> {
     let is_free =
-        |_: &str, stripe: &Entry| is_left_behind(stripe.children.count > 0, stripe.mtime, now / 1000);
+        |_: &str, stripe: &Entry| is_abandoned_stripe(stripe.children.count > 0, stripe.mtime, now / 1000);
     let mut merged = Vec::new();
     for names in shuffled_children(link, path, is_stripe).await?.chunks(page_size(path)) {
         merged.extend(merge_page(link, path, names, is_free, dry_run).await?);
@@ -66,7 +66,7 @@ pub(super) async fn merge_page(
     dry_run: bool,
 ) -> Result<Vec<String>, Fault> {
     let paths: Vec<_> = names.iter().map(|name| format!("{path}/{name}")).collect();
-    let lives: Vec<_> = paths.iter().map(|path| live_of(path)).collect();
+    let lives: Vec<_> = paths.iter().map(|path| live_marker_path(path)).collect();
     let mut reads = vec![Read::Data(path)];
     reads.extend(paths.iter().map(|path| Read::Data(path)));
     for _ in 0..MAX_ATTEMPTS {
@@ -94,7 +94,7 @@ pub(super) async fn merge_page(
             return Ok(merged);
         }
         if base.data.is_empty() {
-            mark(link, path).await?;
+            add_markers(link, path).await?;
         }
         let data = sum.to_be_bytes();
         writes.insert(0, Write::Set { path, data: &data, version: Some(base.version) });
@@ -112,7 +112,7 @@ pub(super) async fn merge_page(
 
 /// Adds the marker children to an empty node before a number is written to it. `STRIPED` identifies a striped counter, and `KEPT`
 /// stops the server from deleting the node if it is a container (`session/link/containers.rs`).
-pub(super) async fn mark(link: &Link, path: &str) -> Result<(), Fault> {
+pub(super) async fn add_markers(link: &Link, path: &str) -> Result<(), Fault> {
     for name in [KEPT, STRIPED] {
         match link.create(&format!("{path}/{name}"), b"", NodeMode::Persistent).await {
             Ok(_) | Err(Fault::Refused(Refusal::NodeExists | Refusal::NoNode)) => {}
@@ -139,8 +139,8 @@ mod tests {
     #[test]
     fn stripes_of_closed_clients_are_left_behind_and_those_of_others_when_they_are_old() {
         let (now, keep) = (1_800_000_000_000, KEEP.as_millis() as i64);
-        assert!(is_left_behind(false, now, now));
-        assert!(!is_left_behind(true, now - keep, now));
-        assert!(is_left_behind(true, now - keep - 1, now));
+        assert!(is_abandoned_stripe(false, now, now));
+        assert!(!is_abandoned_stripe(true, now - keep, now));
+        assert!(is_abandoned_stripe(true, now - keep - 1, now));
     }
 }

@@ -81,7 +81,7 @@ impl Election {
         self.path()?;
         let election = self.clone();
         Ok(self.loops.get()?.start(self.context.get()?, Recipe::Election, on_error, |dispatcher| {
-            async move { dispatcher.run(election.stand(&dispatcher)).await }.in_current_span()
+            async move { dispatcher.run(election.campaign_repeatedly(&dispatcher)).await }.in_current_span()
         }))
     }
 
@@ -103,7 +103,7 @@ impl Election {
         self.resign();
     }
 
-    async fn stand(&self, dispatcher: &Dispatcher) -> Result<Infallible> {
+    async fn campaign_repeatedly(&self, dispatcher: &Dispatcher) -> Result<Infallible> {
         let mut backoff = Backoff::default();
         loop {
             let guard = self.campaign().await?;

@@ -55,7 +55,7 @@ pub struct Election {
     path: Result<ZnodePath>,
     mutex: Mutex,
     /// The hold on the election's mutex from the most recent successful campaign of this handle or its clones.
-    led_by: Arc<ProcessBound<Lock<Weak<Hold>>>>,
+    leader_hold: Arc<ProcessBound<Lock<Weak<Hold>>>>,
     loops: Arc<ProcessBound<Loops>>,
 }
 
@@ -64,7 +64,7 @@ debug_fields!(Election, path);
 impl Election {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>, mutex: Mutex) -> Election {
         let loops = Arc::new(ProcessBound::new(Loops::default()));
-        Election { context, path, mutex, led_by: Arc::new(ProcessBound::new(Lock::default())), loops }
+        Election { context, path, mutex, leader_hold: Arc::new(ProcessBound::new(Lock::default())), loops }
     }
 
     /// Sets the naming scheme of the candidates' nodes, as for [`Mutex::scheme`]. Default [`Scheme::Curator`].
@@ -163,11 +163,11 @@ impl Election {
     pub fn campaign(&self) -> Op<Guard> {
         Op::attempt(|| {
             // Create the acquire outside the task, so that its span has the caller's span as its parent.
-            let (acquire, led_by) = (self.mutex.acquire(), self.led_by.clone());
+            let (acquire, leader_hold) = (self.mutex.acquire(), self.leader_hold.clone());
             Ok(Op::with_options(self.context.get()?.runtime(), |deadline, options| async move {
                 let guard = acquire.given(options).until(deadline).await?;
                 if let Some(hold) = guard.holds().first() {
-                    *led_by.get()?.lock() = Arc::downgrade(hold);
+                    *leader_hold.get()?.lock() = Arc::downgrade(hold);
                 }
                 Ok(guard)
             }))
@@ -184,7 +184,7 @@ impl Election {
     /// # }
     /// ```
     pub fn is_leader(&self) -> bool {
-        let Some(hold) = self.leading() else { return false };
+        let Some(hold) = self.current_hold() else { return false };
         let leads = hold.held_node().is_certain();
         if !leads {
             hold.note_failed_check(&current_owners());
@@ -211,7 +211,7 @@ impl Election {
     /// ```
     pub fn resign(&self) -> bool {
         // Resign even if the lease has just ended, because a response in flight may still renew it.
-        let leading = self.leading().map(|hold| (hold.held_node().is_current(), hold));
+        let leading = self.current_hold().map(|hold| (hold.held_node().is_current(), hold));
         if let Ok(loops) = self.loops.get() {
             loops.end_current();
         }
@@ -283,7 +283,7 @@ impl Election {
         Subscription::new(self.context.get()?.runtime(), self.watch().into_leaders(), callback)
     }
 
-    fn leading(&self) -> Option<Arc<Hold>> {
-        self.led_by.get().ok()?.lock().upgrade()
+    fn current_hold(&self) -> Option<Arc<Hold>> {
+        self.leader_hold.get().ok()?.lock().upgrade()
     }
 }

@@ -14,7 +14,7 @@ use crate::path::{ZnodePath, name_of};
 use crate::session::{Entry, Fault, Link, Refusal};
 
 /// The name prefix of zkcoord's internal nodes, which are not listed as members.
-pub(super) const RESERVED: &str = "_zkcoord";
+pub(super) const RESERVED_PREFIX: &str = "_zkcoord";
 
 /// The latest time that every binding can represent, in milliseconds since 1970. C++ clocks end in 2262.
 const LAST_MILLIS: i64 = i64::MAX / 1_000_000 - 1;
@@ -57,7 +57,7 @@ impl Member {
 
 /// Returns whether a child with this name belongs to zkcoord itself, such as that of a sweep.
 pub(crate) fn is_reserved(name: &str) -> bool {
-    name.starts_with(RESERVED)
+    name.starts_with(RESERVED_PREFIX)
 }
 
 /// Returns the identifier of a member of kazoo's `Party` or `ShallowParty`. It is the node's data, and the node's name is a uuid

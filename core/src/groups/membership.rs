@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::stream;
 
-use super::member::{RESERVED, is_reserved};
+use super::member::{RESERVED_PREFIX, is_reserved};
 use super::own_node::{OwnNode, Status};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -71,7 +71,7 @@ pub(super) fn join(
         let node = OwnNode::start(context.clone(), directory, path, data);
         // From here on, a failure or a cancellation drops the state, which leaves the group.
         let state = State { context, node: node.clone(), is_detached: AtomicBool::new(false) };
-        if deadline == Deadline::Never && node.ahead().is_some_and(|ahead| ahead.joins > 0) {
+        if deadline == Deadline::Never && node.local_holder_status().is_some_and(|ahead| ahead.joins > 0) {
             let message =
                 format!("{}: this client is that member, and would wait for itself", node.action("joining"));
             return Err(Error::new(ErrorCode::WouldDeadlock, message));
@@ -79,7 +79,7 @@ pub(super) fn join(
         let outcome = node.wait_for(|status| match &status.end {
             Some(end) => Some(end.clone()),
             None if status.joins > 0 => Some(Ok(())),
-            None if deadline.is_once() && rival(&node, status).is_some() => {
+            None if deadline.is_once() && describe_name_holder(&node, status).is_some() => {
                 Some(Err(not_joined(&node, status)))
             }
             None => None,
@@ -94,7 +94,7 @@ fn node_path(directory: &ZnodePath, name: &str) -> Result<ZnodePath> {
     let problem = match name {
         "" => "must not be empty".to_owned(),
         _ if name.contains('/') => "must not contain \"/\"".to_owned(),
-        _ if is_reserved(name) => format!("must not start with {RESERVED:?}"),
+        _ if is_reserved(name) => format!("must not start with {RESERVED_PREFIX:?}"),
         _ => return ZnodePath::parse_made_of("name", name, &directory.child(name)),
     };
     Err(Error::invalid_argument("name", name, problem))
@@ -105,8 +105,8 @@ fn checked(data: &[u8]) -> Result<Arc<[u8]>> {
 }
 
 /// Describes the other member that is using this name, if one is known, for an error message.
-fn rival(node: &OwnNode, status: &Status) -> Option<String> {
-    match node.ahead() {
+fn describe_name_holder(node: &OwnNode, status: &Status) -> Option<String> {
+    match node.local_holder_status() {
         Some(ahead) if ahead.joins > 0 => Some("a member of this client".to_owned()),
         ahead => {
             (ahead.as_ref().unwrap_or(status).taken_by).map(|id| format!("a member of the session {id:#x}"))
@@ -115,7 +115,7 @@ fn rival(node: &OwnNode, status: &Status) -> Option<String> {
 }
 
 fn not_joined(node: &OwnNode, status: &Status) -> Error {
-    let reason = rival(node, status).map(|rival| format!("{rival} has that name"));
+    let reason = describe_name_holder(node, status).map(|rival| format!("{rival} has that name"));
     let is_unanswered = reason.is_none();
     let reason = reason.as_deref().unwrap_or("the server has not answered");
     Error::new(ErrorCode::Timeout, format!("timed out {}: {reason}", node.action("joining")))
@@ -219,7 +219,7 @@ impl Membership {
                     update = wanted.update + 1;
                     (wanted.update, wanted.data) = (update, data);
                 });
-                Ok(spawned(context.runtime(), stored(node, update, deadline)))
+                Ok(spawned(context.runtime(), wait_until_stored(node, update, deadline)))
             }))
         })
     }
@@ -276,7 +276,7 @@ impl Membership {
 }
 
 /// Waits for the outcome of the update with this number.
-async fn stored(node: Arc<OwnNode>, update: u64, deadline: Deadline) -> Result<()> {
+async fn wait_until_stored(node: Arc<OwnNode>, update: u64, deadline: Deadline) -> Result<()> {
     const VERB: &str = "updating the data in";
     let outcome = node.wait_for(|status| match (&status.refused, &status.end) {
         _ if status.stored >= update => Some(Ok(())),

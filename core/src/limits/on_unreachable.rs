@@ -9,7 +9,7 @@ use crate::op::{Answer, answered, spawned};
 use crate::util::time::Instant;
 
 /// The servers count as unreachable once the client has been disconnected for the session timeout divided by this number.
-const WAITS_PER_SESSION_TIMEOUT: u32 = 4;
+const UNREACHABLE_TIMEOUT_DIVISOR: u32 = 4;
 
 /// The minimum interval between two warnings for rate limiters, or miss guards, with the same metrics name.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -137,6 +137,6 @@ pub(super) fn then<T: Send + 'static, U: Send + 'static>(
 pub(super) async fn unreachable(context: &Context) {
     context
         .supervisor()
-        .disconnected_for(context.options().session_timeout / WAITS_PER_SESSION_TIMEOUT)
+        .disconnected_for(context.options().session_timeout / UNREACHABLE_TIMEOUT_DIVISOR)
         .await;
 }

@@ -192,7 +192,7 @@ impl MultiMutex {
             self.check_size(context, paths)?;
             Ok(acquire::acquire(
                 context,
-                Call::new(&self.meters, &Joined(paths)),
+                Call::new(&self.meters, &PathList(paths)),
                 self.attempt(context, paths),
             ))
         })
@@ -221,7 +221,7 @@ impl MultiMutex {
             self.check_size(context, paths)?;
             Ok(acquire::try_acquire(
                 context,
-                Call::new(&self.meters, &Joined(paths)),
+                Call::new(&self.meters, &PathList(paths)),
                 self.attempt(context, paths),
             ))
         })
@@ -337,7 +337,7 @@ impl Attempt for MultiLockAttempt {
     }
 
     fn subject(&self) -> String {
-        format!("locks {}", Joined(&self.paths))
+        format!("locks {}", PathList(&self.paths))
     }
 
     fn wait_reason(&self) -> WaitReason {
@@ -366,9 +366,9 @@ impl MultiLockAttempt {
 }
 
 /// Shows the first few paths, separated by commas.
-struct Joined<'a>(&'a [ZnodePath]);
+struct PathList<'a>(&'a [ZnodePath]);
 
-impl fmt::Display for Joined<'_> {
+impl fmt::Display for PathList<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let (shown, rest) = self.0.split_at(self.0.len().min(5));
         f.write_str(&shown.iter().map(ZnodePath::as_str).collect::<Vec<_>>().join(", "))?;

@@ -16,9 +16,9 @@
 //! 5. If the client's next node is not adjacent but [near](MAX_GAP), the creates of further attempts are deferred, as they are
 //!    after step 2 (`session/group_commit/succession.rs`). They are then sent together, and get consecutive numbers. So while
 //!    several processes contend, each soon gets the lock for all its waiting threads in a row, which halves the requests.
-//! 6. A successor starts to watch its own node after [`WATCH_AFTER`], or later if it is [far](FAR) back in the queue. It never
-//!    watches its predecessor's node, because the predecessor's attempt or guard notifies it within the process. That notice also
-//!    wakes a successor without a watch if its own node or its session is gone.
+//! 6. A successor starts to watch its own node after [`WATCH_AFTER`], or later if it is [far](MAX_AHEAD_TO_WATCH) back in the
+//!    queue. It never watches its predecessor's node, because the predecessor's attempt or guard notifies it within the process.
+//!    That notice also wakes a successor without a watch if its own node or its session is gone.
 
 use std::any::Any;
 use std::future::Future;
@@ -36,16 +36,16 @@ use crate::path::ZnodePath;
 use crate::session::{Created, Session};
 use crate::util::weak_map::WeakMap;
 
-/// The time for which an attempt waits without a watch on its node, unless it is [far](FAR) back. Meanwhile it does not notice that the
-/// node was deleted, that its session has ended, or that another client asks for the lock.
+/// The time for which an attempt waits without a watch on its node, unless it is [far](MAX_AHEAD_TO_WATCH) back. Meanwhile it
+/// does not notice that the node was deleted, that its session has ended, or that another client asks for the lock.
 pub(crate) const WATCH_AFTER: Duration = Duration::from_millis(250);
 
 /// An attempt with more than this many contenders ahead does not watch its node yet. Otherwise thousands of waiters would need a
 /// watch each, and set it again after every reconnect.
-pub(crate) const FAR: usize = 100;
+pub(crate) const MAX_AHEAD_TO_WATCH: usize = 100;
 
-/// How often an attempt that is [far](FAR) back checks whether it has moved up.
-pub(crate) const POLL_EVERY: Duration = Duration::from_secs(10);
+/// How often an attempt that is [far](MAX_AHEAD_TO_WATCH) back checks whether it has moved up.
+pub(crate) const POSITION_POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// The client's next node is expected to get the lock soon if its sequence number is at most this far behind (step 5). This is
 /// roughly the number of times that a lock changes hands while a create is deferred.
@@ -73,7 +73,7 @@ pub(crate) struct OwnPositions {
     /// The sequence number of the node with which this client most recently held the lock.
     held: AtomicI32,
     /// `true` if another attempt of this client got the lock at the last release, or will soon.
-    returns_soon: AtomicBool,
+    regains_lock_soon: AtomicBool,
 }
 
 /// The position of one node, from its creation until it is deleted or given up.
@@ -97,9 +97,9 @@ pub(crate) type DelegatedWork = Arc<dyn Any + Send + Sync>;
 #[derive(Debug)]
 enum Next {
     Free,
-    Taken(Waiter),
+    Successor(Waiter),
     /// The client's next node is not adjacent, so other contenders may be in between.
-    Apart(Weak<OwnPosition>),
+    NotAdjacent(Weak<OwnPosition>),
     /// No successor will be notified any more.
     Closed,
 }
@@ -150,13 +150,13 @@ impl Successions {
 impl OwnPositions {
     /// Returns whether this client's most recent attempt is still waiting for the lock. If so, a new attempt will have to wait
     /// too.
-    pub(crate) fn any_waits(&self) -> bool {
+    pub(crate) fn has_waiter(&self) -> bool {
         self.last.lock().upgrade().is_some_and(|last| last.ahead() > 0)
     }
 
     /// Returns whether another attempt of this client has the lock, or will have it soon.
-    pub(crate) fn returns_soon(&self) -> bool {
-        self.returns_soon.load(Ordering::Relaxed)
+    pub(crate) fn regains_lock_soon(&self) -> bool {
+        self.regains_lock_soon.load(Ordering::Relaxed)
     }
 
     /// Returns whether `node` is the node with which this client most recently held and released the lock.
@@ -202,23 +202,24 @@ impl OwnPosition {
         let mut next = self.next.lock();
         let Next::Free = *next else { return None };
         if position.number - self.number > 1 {
-            *next = Next::Apart(Arc::downgrade(position));
+            *next = Next::NotAdjacent(Arc::downgrade(position));
             return None;
         }
         let (sender, notice) = oneshot::channel();
-        *next = Next::Taken(Waiter { position: Arc::downgrade(position), node: node.clone(), work, sender });
+        *next =
+            Next::Successor(Waiter { position: Arc::downgrade(position), node: node.clone(), work, sender });
         Some(GrantReceiver { number: position.number, before: Arc::downgrade(self), notice })
     }
 
     /// Takes over the work of consecutive successors, stopping at the first whose work `accepted` rejects (step 4).
     pub(crate) fn claim(&self, mut accepted: impl FnMut(&DelegatedWork) -> bool) -> Claimed {
         let (mut waiters, mut next) = (Vec::new(), self.close());
-        while let Next::Taken(waiter) = &next
+        while let Next::Successor(waiter) = &next
             && let Some(position) = waiter.position.upgrade()
             && waiter.work.as_ref().is_some_and(&mut accepted)
         {
             position.is_claimed.store(true, Ordering::Release);
-            if let Next::Taken(waiter) = std::mem::replace(&mut next, position.close()) {
+            if let Next::Successor(waiter) = std::mem::replace(&mut next, position.close()) {
                 waiters.push(waiter);
             }
         }
@@ -263,10 +264,10 @@ impl OwnPosition {
     }
 
     /// Wakes the successors whose nodes have been deleted, stopping at the first whose node `exists`. A successor that is
-    /// [far](FAR) back has no watch, so it would not notice the deletion by itself.
-    pub(crate) fn close_missing(&self, exists: impl Fn(&str) -> bool) {
+    /// [far](MAX_AHEAD_TO_WATCH) back has no watch, so it would not notice the deletion by itself.
+    pub(crate) fn wake_deleted_successors(&self, exists: impl Fn(&str) -> bool) {
         let mut next = self.close();
-        while let Next::Taken(waiter) = next
+        while let Next::Successor(waiter) = next
             && let Some(position) = waiter.position.upgrade()
             && !exists(&waiter.node.path)
         {
@@ -289,16 +290,16 @@ impl OwnPosition {
     pub(crate) async fn pass_on(&self, session: &Session, node: &Arc<str>) -> bool {
         // Record the release before sending the delete, whose watch event may arrive before its response.
         *self.positions.last_released.lock() = Some(node.clone());
-        let mut returns_soon = false;
+        let mut regains_lock_soon = false;
         // Every arm but the first drops the successor's sender. The successor then lists the queue at once, without waiting for
         // the delete.
         match (self.close(), session.linked_now()) {
-            (Next::Taken(Waiter { node: next, sender, .. }), Some(link))
+            (Next::Successor(Waiter { node: next, sender, .. }), Some(link))
                 if !sender.is_closed()
                     && Box::pin(link.release_to_successor(node, &next.path)).await.is_ok() =>
             {
                 let is_notified = sender.send(Notice::Granted).is_ok();
-                self.positions.returns_soon.store(is_notified, Ordering::Relaxed);
+                self.positions.regains_lock_soon.store(is_notified, Ordering::Relaxed);
                 if !is_notified {
                     link.flush_deferred_creates(node);
                 }
@@ -307,18 +308,18 @@ impl OwnPosition {
             // Keep deferring creates only if the server supports `create2` (step 5). Without it, probe nodes use up sequence
             // numbers between the batched creates, so the new nodes would not be adjacent anyway
             // (`session/group_commit/write.rs`).
-            (Next::Apart(position), Some(link))
+            (Next::NotAdjacent(position), Some(link))
                 if link.has_create2()
                     && position
                         .upgrade()
                         .is_some_and(|position| position.number - self.number <= MAX_GAP) =>
             {
-                returns_soon = true;
+                regains_lock_soon = true;
             }
             (_, Some(link)) => link.flush_deferred_creates(node),
             (_, None) => {}
         }
-        self.positions.returns_soon.store(returns_soon, Ordering::Relaxed);
+        self.positions.regains_lock_soon.store(regains_lock_soon, Ordering::Relaxed);
         false
     }
 }
@@ -348,7 +349,7 @@ impl Drop for GrantReceiver {
     fn drop(&mut self) {
         let Some(before) = self.before.upgrade() else { return };
         let mut next = before.next.lock();
-        if let Next::Taken(waiter) = &*next
+        if let Next::Successor(waiter) = &*next
             && waiter.position.upgrade().is_none_or(|position| position.number == self.number)
         {
             *next = Next::Closed;

@@ -15,10 +15,10 @@ use crate::once::{self, Control, Progress, Record};
 use crate::shards::WORKERS;
 
 /// The name suffix of the lock that guards a kazoo semaphore. The lock is a sibling of the semaphore.
-const GATE: &str = "-__lock__";
+const KAZOO_LOCK_SUFFIX: &str = "-__lock__";
 
 /// The nodes in which the servers keep their own settings.
-const OF_SERVERS: [&str; 2] = ["/zookeeper/config", "/zookeeper/quota"];
+const SERVER_NODES: [&str; 2] = ["/zookeeper/config", "/zookeeper/quota"];
 
 /// Returns the objects at `root` and, with a `depth`, below it, sorted by path.
 pub(super) fn list(root: Option<Node>, depth: Option<Depth>) -> Vec<ObjectInfo> {
@@ -29,9 +29,13 @@ pub(super) fn list(root: Option<Node>, depth: Option<Depth>) -> Vec<ObjectInfo> 
     while let Some((node, gate)) = waiting.pop() {
         let objects = identify(node, gate);
         if depth.is_some_and(|depth| is_root || depth == Depth::All) {
-            let others =
-                node.children.iter().filter(|child| !is_part(node, &objects, child) && !is_gate(child, node));
-            waiting.extend(others.map(|child| (child, node.child(&format!("{}{GATE}", child.name())))));
+            let others = node
+                .children
+                .iter()
+                .filter(|child| !is_part(node, &objects, child) && !is_kazoo_semaphore_lock(child, node));
+            waiting.extend(
+                others.map(|child| (child, node.child(&format!("{}{KAZOO_LOCK_SUFFIX}", child.name())))),
+            );
         }
         let is_directory = match &objects[..] {
             [] => node.count > 0,
@@ -39,7 +43,7 @@ pub(super) fn list(root: Option<Node>, depth: Option<Depth>) -> Vec<ObjectInfo> 
             _ => false,
         };
         if is_directory && !is_root && depth == Some(Depth::Children) {
-            found.push(object_of(node, ObjectKind::Directory, children(node.count, "child", "children")));
+            found.push(object_of(node, ObjectKind::Directory, pluralize(node.count, "child", "children")));
         }
         found.extend(objects);
         is_root = false;
@@ -66,8 +70,8 @@ fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
 }
 
 /// Returns whether the node is the lock of a sibling kazoo semaphore.
-fn is_gate(node: &Node, parent: &Node) -> bool {
-    let semaphore = node.name().strip_suffix(GATE).and_then(|name| parent.child(name));
+fn is_kazoo_semaphore_lock(node: &Node, parent: &Node) -> bool {
+    let semaphore = node.name().strip_suffix(KAZOO_LOCK_SUFFIX).and_then(|name| parent.child(name));
     semaphore.is_some_and(|semaphore| matches!(semaphore.data, Data::Number(_)))
 }
 
@@ -78,7 +82,7 @@ fn identify(node: &Node, gate: Option<&Node>) -> Vec<ObjectInfo> {
     let lock = node.queue.as_ref().and_then(|queue| lock(node, queue));
     let others = match semaphore(node).or_else(|| kazoo_semaphore(node, gate)) {
         Some(semaphore) => [Some(semaphore), None],
-        None => [stored(node), miss_guard(node).or_else(|| group(node))],
+        None => [object_in_data(node), miss_guard(node).or_else(|| group(node))],
     };
     [job, lock].into_iter().chain(others).flatten().collect()
 }
@@ -90,26 +94,26 @@ fn miss_guard(node: &Node) -> Option<ObjectInfo> {
         is_key(key.name()) && (is_loaded || key.has_tombstone || matches!(key.data, Data::Misses))
     };
     let has_key = node.children.iter().any(is_missed);
-    has_key.then(|| object_of(node, ObjectKind::MissGuard, children(node.keys, "key", "keys")))
+    has_key.then(|| object_of(node, ObjectKind::MissGuard, pluralize(node.keys, "key", "keys")))
 }
 
 /// Returns the object that is stored in the node's data, such as a counter, a rate limiter or a value.
-fn stored(node: &Node) -> Option<ObjectInfo> {
+fn object_in_data(node: &Node) -> Option<ObjectInfo> {
     let of = |kind, detail: String| Some(object_of(node, kind, detail));
     match (&node.data, node.stripes) {
-        (_, Some(stripes)) => of(ObjectKind::StripedCounter, children(stripes, "stripe", "stripes")),
+        (_, Some(stripes)) => of(ObjectKind::StripedCounter, pluralize(stripes, "stripe", "stripes")),
         (Data::Window(window), _) => of(ObjectKind::WindowCounter, window.clone()),
         (Data::Limit(limit), _) => of(ObjectKind::RateLimiter, limit.clone()),
         (Data::Shards(shards), _) => {
             let workers = node.child(WORKERS).map_or(0, |workers| workers.members);
-            of(ObjectKind::Shards, format!("{shards}, {}", children(workers, "worker", "workers")))
+            of(ObjectKind::Shards, format!("{shards}, {}", pluralize(workers, "worker", "workers")))
         }
         (Data::Number(value), _) => of(ObjectKind::Counter, value.to_string()),
         (Data::Unreadable, _) => of(ObjectKind::Unreadable, String::new()),
-        _ if node.path == "/" || OF_SERVERS.iter().any(|own| node.path.starts_with(own)) => None,
+        _ if node.path == "/" || SERVER_NODES.iter().any(|own| node.path.starts_with(own)) => None,
         (Data::Value(0), _) if node.count > 0 => None,
         // Show only the size, because a value may be a secret.
-        (Data::Value(size), _) => of(ObjectKind::Value, children(*size, "byte", "bytes")),
+        (Data::Value(size), _) => of(ObjectKind::Value, pluralize(*size, "byte", "bytes")),
         _ => None,
     }
 }
@@ -118,7 +122,7 @@ fn stored(node: &Node) -> Option<ObjectInfo> {
 fn group(node: &Node) -> Option<ObjectInfo> {
     let read = node.children.iter().filter(|child| may_be_member(child.name()));
     let (members, others): (Vec<_>, Vec<_>) = read.partition(|child| matches!(child.data, Data::Identity(_)));
-    let detail = children(node.members.saturating_sub(others.len()), "member", "members");
+    let detail = pluralize(node.members.saturating_sub(others.len()), "member", "members");
     (node.may_be_group() && !members.is_empty() && node.path != "/")
         .then(|| object_of(node, ObjectKind::Group, detail))
 }
@@ -136,7 +140,7 @@ fn job(node: &Node) -> Option<ObjectInfo> {
     let states = [(control.pause.is_some(), "paused, "), (control.is_triggered, "triggered, ")];
     let states: String = states.iter().filter_map(|(applies, state)| applies.then_some(*state)).collect();
     let job = match node.child(once::RECORD).map(|record| &record.data) {
-        Some(Data::Run(run)) => job_after(node, run, control),
+        Some(Data::Run(run)) => job_with_run(node, run, control),
         Some(Data::NewerRun(newer)) => object_of(node, ObjectKind::Once, newer.clone()),
         _ if states.is_empty() && node.child(once::ADOPTIONS).is_none() => return None,
         _ => object_of(node, ObjectKind::Once, "not run yet".into()),
@@ -145,14 +149,14 @@ fn job(node: &Node) -> Option<ObjectInfo> {
 }
 
 /// Returns the job whose last run is `run`.
-fn job_after(node: &Node, run: &Record, control: &Control) -> ObjectInfo {
+fn job_with_run(node: &Node, run: &Record, control: &Control) -> ObjectInfo {
     let contenders = node.child(once::LOCK).and_then(|lock| lock.queue.as_ref()).map_or(0, length);
     let is_running = run.progress != Progress::Done && contenders > 0;
     let detail = match run.progress {
         _ if is_running => "running".to_owned(),
         Progress::Running => match control.attempts_of(run) {
             Some(attempts) if attempts.count >= attempts.limit => {
-                format!("given up after {}", children(attempts.count as usize, "attempt", "attempts"))
+                format!("given up after {}", pluralize(attempts.count as usize, "attempt", "attempts"))
             }
             _ => format!("not finished by {}", run.by),
         },
@@ -176,7 +180,7 @@ fn semaphore(node: &Node) -> Option<ObjectInfo> {
         _ => return None,
     };
     let waiters = gate.and_then(|gate| gate.queue.as_ref()).map_or(0, length);
-    Some(permits(node, held, leases.children.first(), waiters))
+    Some(semaphore_info(node, held, leases.children.first(), waiters))
 }
 
 /// Returns the semaphore of kazoo at this node, if there is one. Its leases are children without a number.
@@ -187,15 +191,15 @@ fn kazoo_semaphore(node: &Node, gate: Option<&Node>) -> Option<ObjectInfo> {
         return None;
     }
     let waiters = gate.and_then(|gate| gate.queue.as_ref()).map_or(0, length);
-    Some(permits(node, node.keys, lease, waiters))
+    Some(semaphore_info(node, node.keys, lease, waiters))
 }
 
-fn permits(node: &Node, held: usize, first: Option<&Node>, waiters: usize) -> ObjectInfo {
+fn semaphore_info(node: &Node, held: usize, first: Option<&Node>, waiters: usize) -> ObjectInfo {
     let detail = match node.data {
         Data::Number(total) => {
-            format!("{held} of {} held", children(total.max(0) as usize, "permit", "permits"))
+            format!("{held} of {} held", pluralize(total.max(0) as usize, "permit", "permits"))
         }
-        _ => format!("{} held", children(held, "permit", "permits")),
+        _ => format!("{} held", pluralize(held, "permit", "permits")),
     };
     ObjectInfo { waiters, ..held_by(first, object_of(node, ObjectKind::Semaphore, detail)) }
 }
@@ -232,7 +236,7 @@ fn time(millis: i64) -> Option<SystemTime> {
     Some(SystemTime::UNIX_EPOCH + Duration::from_millis(millis))
 }
 
-fn children(count: usize, one: &str, many: &str) -> String {
+fn pluralize(count: usize, one: &str, many: &str) -> String {
     format!("{count} {}", if count == 1 { one } else { many })
 }
 
@@ -246,7 +250,8 @@ mod tests {
     fn a_hundred_thousand_siblings_are_listed() {
         let node = |path| (0, Node::new(path, Data::Number(1), 0, &[]));
         let users = (0..100_000).map(|number| format!("/users/{number}"));
-        let paths = ["/users".to_owned()].into_iter().chain(users).chain([format!("/users/7{GATE}")]);
+        let paths =
+            ["/users".to_owned()].into_iter().chain(users).chain([format!("/users/7{KAZOO_LOCK_SUFFIX}")]);
         let found = list(assemble(paths.map(node).collect()), Some(Depth::Children));
         assert_eq!(found.len(), 100_001);
         let semaphores = found.iter().filter(|object| object.kind == ObjectKind::Semaphore);

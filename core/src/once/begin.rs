@@ -26,7 +26,7 @@ use tokio::time::{sleep, timeout};
 
 use super::adoptions::Adoptions;
 use super::control::Control;
-use super::nodes::{Nodes, Stored};
+use super::nodes::{Nodes, StoredJob};
 use super::policy::{Policy, cutoff};
 use super::record::{Progress, Record, system_time};
 use super::run::Start;
@@ -40,15 +40,15 @@ use crate::op::deadline::ONE_ANSWER;
 use crate::util::time::Instant;
 
 /// How long to wait before checking again when another client holds the job's mutex but has not recorded a run yet.
-const DECIDING_PAUSE: Duration = Duration::from_millis(10);
+const HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// How long to wait for the mutex's holder to record a run or release the mutex, which normally takes three round trips. After
 /// that, the holder is reported as running the job.
-pub(super) const DECIDING_LIMIT: Duration = Duration::from_secs(1);
+pub(super) const HOLDER_DECISION_LIMIT: Duration = Duration::from_secs(1);
 
 /// How long a call that tries once waits for a scheduled time. A scheduler that fires on the second would otherwise miss the run whenever
 /// its clock is a millisecond ahead.
-const CLOCK_ERROR: Duration = Duration::from_secs(1);
+const CLOCK_SKEW_ALLOWANCE: Duration = Duration::from_secs(1);
 
 /// The longest time that `serve` sleeps before it checks the job again. It must check now and then, because this host's timers
 /// drift from the leader's clock and stop while the host is suspended.
@@ -68,13 +68,13 @@ pub(super) struct Call {
     pub(super) asked_at: Option<i64>,
     /// The start of a run that this call may have written without going on to run the job. It is undone if the call gets the
     /// mutex again.
-    pub(super) unused: Option<Start>,
+    pub(super) unused_start: Option<Start>,
     /// When the job should next be checked, by the leader's clock. Set once the call has decided.
     pub(super) next_call: Option<i64>,
 }
 
 /// What a client can conclude from the job's record without holding the mutex.
-enum Reading {
+enum RecordStatus {
     /// No run is due.
     Skip(SkipReason, Option<Record>, Control),
     /// The record shows an unfinished run. It is still running if the mutex is held, and has failed otherwise.
@@ -98,7 +98,7 @@ impl Call {
             deadline,
             asked: Instant::now(),
             asked_at: None,
-            unused: None,
+            unused_start: None,
             next_call: None,
         }
     }
@@ -106,11 +106,11 @@ impl Call {
     /// Decides whether the caller runs the job, and if so records the start of the run (steps 1 to 4).
     pub(super) async fn turn(&mut self) -> Result<Answer> {
         use ErrorCode::{Closed, ConnectionLost, LockLost, SessionExpired, Timeout};
-        let error = match self.ask_until_retry().await {
+        let error = match self.ask_through_backoff().await {
             Ok(answer) => return Ok(answer),
             Err(error) => error,
         };
-        let may_count = self.counted == Counted::Start && self.unused.is_some();
+        let may_count = self.counted == Counted::Start && self.unused_start.is_some();
         if !may_count
             || !matches!(error.code(), Timeout | LockLost | ConnectionLost | SessionExpired | Closed)
         {
@@ -132,7 +132,7 @@ impl Call {
 
     /// Asks for the turn. If the job is backing off after a failed run, and the back-off ends within the timeout, waits and asks
     /// again, so that this caller takes the run over. Does not wait when called from `serve`, which sleeps in its own loop.
-    async fn ask_until_retry(&mut self) -> Result<Answer> {
+    async fn ask_through_backoff(&mut self) -> Result<Answer> {
         loop {
             let answer = self.ask().await?;
             if !answer.as_ref().is_err_and(|skip| skip.why == SkipReason::BackingOff) {
@@ -158,9 +158,9 @@ impl Call {
         if deadline.is_once() {
             try_once(&context, deadline, context.connected()).await?;
         }
-        match self.read_on_time().await {
-            Ok(Reading::Skip(why, last, control)) => return Ok(Err(self.skip(why, last, control))),
-            Ok(Reading::Unfinished(_) | Reading::Due) => {}
+        match self.read_at_scheduled_time().await {
+            Ok(RecordStatus::Skip(why, last, control)) => return Ok(Err(self.skip(why, last, control))),
+            Ok(RecordStatus::Unfinished(_) | RecordStatus::Due) => {}
             // Carry on after a timeout, so that even a call with a very short timeout can report that another client is running
             // the job.
             Err(error) if error.code() == ErrorCode::Timeout && !deadline.is_once() => {}
@@ -176,7 +176,9 @@ impl Call {
                     Err(error) => return Err(error),
                 },
                 Ok(None) => None,
-                Err(error) if error.code() == ErrorCode::Timeout && self.unused.is_none() => Some(error),
+                Err(error) if error.code() == ErrorCode::Timeout && self.unused_start.is_none() => {
+                    Some(error)
+                }
                 Err(error) => return Err(error),
             };
             // The mutex was not acquired, so read the job again, with a short new deadline, to find out why. If the cause was an
@@ -186,15 +188,17 @@ impl Call {
                 false => Deadline::Once.once_within(ONE_ANSWER),
             };
             match soon().answer(self.read()).await {
-                Ok(Reading::Skip(why, last, control)) => return Ok(Err(self.skip(why, last, control))),
-                Ok(Reading::Unfinished(record)) => {
+                Ok(RecordStatus::Skip(why, last, control)) => return Ok(Err(self.skip(why, last, control))),
+                Ok(RecordStatus::Unfinished(record)) => {
                     let Some(timeout) = timeout else {
                         return Ok(Err(record.into_skip(SkipReason::Running)));
                     };
                     return soon().answer(self.confirm(record)).await.ok().flatten().map(Err).ok_or(timeout);
                 }
-                Ok(Reading::Due) if self.asked.elapsed() < DECIDING_LIMIT => sleep(DECIDING_PAUSE).await,
-                Ok(Reading::Due) => match (self.holder(soon()).await?, timeout) {
+                Ok(RecordStatus::Due) if self.asked.elapsed() < HOLDER_DECISION_LIMIT => {
+                    sleep(HOLDER_POLL_INTERVAL).await
+                }
+                Ok(RecordStatus::Due) => match (self.holder(soon()).await?, timeout) {
                     (Some(skip), _) => return Ok(Err(skip)),
                     (None, Some(timeout)) => return Err(timeout),
                     // The holder has just released the mutex, so try to acquire it again.
@@ -210,14 +214,14 @@ impl Call {
         match self.deadline {
             _ if self.policy.asks_once => true,
             // For `serve`, wait only briefly here. It does longer waits in its own loop, where a trigger can wake it.
-            Deadline::Never => self.policy.serving_since.is_none() || wait <= CLOCK_ERROR,
-            Deadline::Once => wait <= CLOCK_ERROR,
+            Deadline::Never => self.policy.serving_since.is_none() || wait <= CLOCK_SKEW_ALLOWANCE,
+            Deadline::Once => wait <= CLOCK_SKEW_ALLOWANCE,
             Deadline::At(end) => self.asked + wait + ONE_ANSWER <= end,
         }
     }
 
     /// Reads the job's state without the mutex. If a scheduled time is just ahead, waits for it and reads again (step 1).
-    async fn read_on_time(&mut self) -> Result<Reading> {
+    async fn read_at_scheduled_time(&mut self) -> Result<RecordStatus> {
         let limit = bounded(self.deadline, &self.nodes.context);
         let (stored, now) = limit.answer(self.snapshot()).await?;
         // Reset the time of the call to now, because the read may have waited for a connection.
@@ -240,13 +244,13 @@ impl Call {
         bounded(self.deadline, &self.nodes.context).answer(self.read()).await
     }
 
-    async fn read(&mut self) -> Result<Reading> {
+    async fn read(&mut self) -> Result<RecordStatus> {
         let (stored, now) = self.snapshot().await?;
         self.interpret(stored, now).await
     }
 
     /// Reads the job without the mutex, and the leader's time if the rule needs it. Only a schedule needs the history.
-    async fn snapshot(&self) -> Result<(Stored, Option<i64>)> {
+    async fn snapshot(&self) -> Result<(StoredJob, Option<i64>)> {
         if self.policy.rule.schedule().is_none() {
             return self.nodes.record(self.policy.rule.is_timed()).await;
         }
@@ -257,40 +261,44 @@ impl Call {
         Ok((stored, now))
     }
 
-    async fn interpret(&mut self, stored: Stored, now: Option<i64>) -> Result<Reading> {
+    async fn interpret(&mut self, stored: StoredJob, now: Option<i64>) -> Result<RecordStatus> {
         self.policy.has_seen_run |= stored.record.is_some();
         let skip = match now {
             Some(now) => {
-                let (skip, unwritten) = self.assess(&stored, now).await?;
+                let (skip, unwritten) = self.check_if_due(&stored, now).await?;
                 skip.filter(|_| unwritten.is_none())
             }
-            None => self.policy.skip_at_any_time(stored.record.as_ref(), &stored.control_node.control),
+            None => self.policy.skip_without_clock(stored.record.as_ref(), &stored.control_node.control),
         };
         let control = stored.control_node.control;
         let Some(record) = stored.record else {
-            return Ok(skip.map_or(Reading::Due, |why| Reading::Skip(why, None, control)));
+            return Ok(skip.map_or(RecordStatus::Due, |why| RecordStatus::Skip(why, None, control)));
         };
         Ok(match (record.progress, skip) {
-            (Progress::Done, None) => Reading::Due,
-            (Progress::Done, Some(why)) => Reading::Skip(why, Some(record), control),
+            (Progress::Done, None) => RecordStatus::Due,
+            (Progress::Done, Some(why)) => RecordStatus::Skip(why, Some(record), control),
             (Progress::Running, Some(why)) if control.has_failed(&record) => {
-                Reading::Skip(why, Some(record), control)
+                RecordStatus::Skip(why, Some(record), control)
             }
             (Progress::Started, Some(why)) if !self.nodes.is_locked().await? => {
                 // Read the record again before skipping, because the run may have been withdrawn after the first read and before
                 // the check of the mutex.
                 let again = self.nodes.record(false).await?.0.record;
-                if again == Some(record) { Reading::Skip(why, again, control) } else { Reading::Due }
+                if again == Some(record) {
+                    RecordStatus::Skip(why, again, control)
+                } else {
+                    RecordStatus::Due
+                }
             }
-            (Progress::Started | Progress::Running, _) => Reading::Unfinished(record),
+            (Progress::Started | Progress::Running, _) => RecordStatus::Unfinished(record),
         })
     }
 
     /// Returns the reason to skip the job, or `None` if a run is due. If this call is the first to use its schedule, also returns
     /// the updated adoptions that must be written.
-    pub(super) async fn assess(
+    pub(super) async fn check_if_due(
         &self,
-        stored: &Stored,
+        stored: &StoredJob,
         now: i64,
     ) -> Result<(Option<SkipReason>, Option<Adoptions>)> {
         let (last, history, asked) = (stored.record.as_ref(), &stored.history, self.asked_at.unwrap_or(now));
@@ -340,9 +348,9 @@ impl Call {
             return Ok(Some(record.into_skip(SkipReason::Running)));
         }
         Ok(match self.read().await? {
-            Reading::Skip(why, last, control) => Some(self.skip(why, last, control)),
-            Reading::Unfinished(next) if next != record => Some(next.into_skip(SkipReason::Running)),
-            Reading::Unfinished(_) | Reading::Due => None,
+            RecordStatus::Skip(why, last, control) => Some(self.skip(why, last, control)),
+            RecordStatus::Unfinished(next) if next != record => Some(next.into_skip(SkipReason::Running)),
+            RecordStatus::Unfinished(_) | RecordStatus::Due => None,
         })
     }
 

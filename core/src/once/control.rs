@@ -60,14 +60,14 @@ impl Control {
 
     /// Returns the state after undoing the start of a run. The attempt count and the trigger are restored from `before`, and any
     /// pause or trigger set since then is kept.
-    pub(super) fn withdrawn(&self, before: &Control) -> Control {
+    pub(super) fn with_start_undone(&self, before: &Control) -> Control {
         let is_triggered = self.is_triggered || before.is_triggered;
         Control { is_triggered, ..self.with_attempts(before.attempts) }
     }
 
     /// Returns the state with the attempt `started` no longer counted. Changes nothing if it was already subtracted, or another
     /// run has started.
-    pub(super) fn uncounted(&self, started: Attempts) -> Control {
+    pub(super) fn without_attempt(&self, started: Attempts) -> Control {
         match self.attempts.filter(|stored| (stored.run, stored.count) == (started.run, started.count)) {
             Some(stored) => self.with_attempts(Some(Attempts { count: stored.count - 1, ..stored })),
             None => self.clone(),

@@ -16,7 +16,7 @@ use futures_util::future::{join, join4};
 
 use super::control::Control;
 use super::history::History;
-use super::nodes::{Nodes, found};
+use super::nodes::{Nodes, none_if_missing};
 use super::record::Record;
 use crate::error::Result;
 use crate::session::{BatchedLink, Entry, Fault, NodeMode, Refusal, Write};
@@ -41,7 +41,7 @@ pub(super) struct ControlChange {
 }
 
 /// The job's state as [`update`] has read it, from which the caller computes the new control state.
-pub(super) struct Found {
+pub(super) struct ObservedJob {
     pub(super) control: Control,
     /// `false` if none of a job's nodes exists.
     pub(super) is_job: bool,
@@ -112,14 +112,14 @@ pub(super) fn is_conflict(refusal: &Refusal) -> bool {
 pub(super) async fn update(
     nodes: &Nodes,
     is_sent: &AtomicBool,
-    change: impl Fn(Found) -> Result<Control>,
+    change: impl Fn(ObservedJob) -> Result<Control>,
 ) -> Result<()> {
     let (mut run_at_lost_reply, mut may_delete) = (None, true);
     loop {
         let [history, entry, record, adoptions] = nodes.request("reading", |link| read(nodes, link)).await?;
         let control = nodes.decode_control(entry.as_ref())?;
         let run = nodes.decode(record.as_ref())?.map(|Record { began, .. }| began);
-        let next = change(Found {
+        let next = change(ObservedJob {
             control: control.clone(),
             is_job: run.is_some() || history.is_some() || entry.is_some() || adoptions.is_some(),
             has_run: run.is_some(),
@@ -163,5 +163,10 @@ async fn read(nodes: &Nodes, link: Arc<BatchedLink>) -> Result<[Option<Entry>; 4
     let (quorum_synced, (history, control, record, adoptions)) =
         join(quorum_sync, join4(history, control, record, adoptions)).await;
     quorum_synced?;
-    Ok([found(history)?, found(control)?, found(record)?, found(adoptions)?])
+    Ok([
+        none_if_missing(history)?,
+        none_if_missing(control)?,
+        none_if_missing(record)?,
+        none_if_missing(adoptions)?,
+    ])
 }

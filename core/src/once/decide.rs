@@ -3,9 +3,9 @@
 use tokio::sync::oneshot;
 
 use super::Counted;
-use super::begin::{Call, DECIDING_LIMIT};
+use super::begin::{Call, HOLDER_DECISION_LIMIT};
 use super::history::History;
-use super::nodes::Stored;
+use super::nodes::StoredJob;
 use super::record::Progress;
 use super::record_node::RecordNode;
 use super::run::{OnceRun, Start};
@@ -31,15 +31,16 @@ impl Call {
                 None => stored.record = None,
             }
         };
-        self.unused = None;
+        self.unused_start = None;
         let asked = *self.asked_at.get_or_insert(now - waited.as_millis() as i64);
         let control = &mut stored.control_node.control;
-        let noted = self.policy.note_failure(stored.record.as_ref(), control, waited > DECIDING_LIMIT, now);
+        let noted =
+            self.policy.note_failure(stored.record.as_ref(), control, waited > HOLDER_DECISION_LIMIT, now);
         let is_newly_failed = std::mem::replace(control, noted.clone()) != noted;
-        let (Some(why), unwritten) = self.assess(&stored, now).await? else {
+        let (Some(why), unwritten) = self.check_if_due(&stored, now).await? else {
             // Don't date the run before the call. A new leader's clock may be behind, and the run would then seem to precede its
             // scheduled time.
-            let start = self.plan(stored, asked, now.max(asked));
+            let start = self.prepare_start(stored, asked, now.max(asked));
             return Ok(self.start(guard, node, start).await?.map(Ok));
         };
         if let Some(adoptions) = unwritten {
@@ -61,23 +62,32 @@ impl Call {
 
     /// Reads the job's state while holding the mutex. If this call has earlier recorded a start without running the job, undoes
     /// that first.
-    async fn read_as_holder(&mut self, guard: &Guard) -> Result<(RecordNode, Stored)> {
+    async fn read_as_holder(&mut self, guard: &Guard) -> Result<(RecordNode, StoredJob)> {
         loop {
             let stored = self.nodes.stored_for_holder().await?;
             self.policy.has_seen_run |= stored.record.is_some();
             let mut node = RecordNode::new(self.nodes.clone(), guard, &stored)?;
-            match self.unused.as_ref().filter(|unused| stored.record.as_ref() == Some(&unused.record)) {
-                Some(unused) => {
-                    node.restore(unused.last.as_ref(), &unused.history, &unused.last_control).await?;
+            match self
+                .unused_start
+                .as_ref()
+                .filter(|unused_start| stored.record.as_ref() == Some(&unused_start.record))
+            {
+                Some(unused_start) => {
+                    node.restore(
+                        unused_start.last.as_ref(),
+                        &unused_start.history,
+                        &unused_start.last_control,
+                    )
+                    .await?;
                 }
                 None => return Ok((node, stored)),
             }
-            self.unused = None;
+            self.unused_start = None;
         }
     }
 
     /// Builds the record, history and control state that mark the start of a run (step 4).
-    fn plan(&mut self, stored: Stored, asked: i64, now: i64) -> Start {
+    fn prepare_start(&mut self, stored: StoredJob, asked: i64, now: i64) -> Start {
         let (last, last_control) = (stored.record, stored.control_node.control);
         if last.as_ref().is_some_and(|last| self.policy.rule.is_from_future(last, now)) {
             tracing::warn!(
@@ -100,7 +110,7 @@ impl Call {
     /// cancelled.
     async fn start(&mut self, guard: Guard, node: RecordNode, start: Start) -> Result<Option<OnceRun>> {
         self.nodes.context.shared::<Running>().check_open()?;
-        self.unused = Some(start.clone());
+        self.unused_start = Some(start.clone());
         let (sender, started) = oneshot::channel();
         let starting = self.nodes.context.spawn(async move {
             // If the call was cancelled, the send fails and drops the `OnceRun`, which undoes the recorded start.
@@ -109,7 +119,7 @@ impl Call {
         starting.ok_or_else(Error::forked)?;
         let run = started.await.map_err(|_| Error::internal("the task that starts a run ended early"))??;
         self.policy.has_seen_run |= run.is_some();
-        self.unused.take_if(|_| run.is_none());
+        self.unused_start.take_if(|_| run.is_none());
         Ok(run)
     }
 }

@@ -68,7 +68,7 @@ impl Expression {
             ));
         }
         let looks_like_quartz = day == "?" || weekday.contains(['L', 'l', '#']);
-        let (ours, theirs) = (with_names(weekday, 0)?, with_names(weekday, 1)?);
+        let (ours, theirs) = (with_weekday_names(weekday, 0)?, with_weekday_names(weekday, 1)?);
         (looks_like_quartz && ours != theirs).then(|| {
             format!("{weekday} means {ours} here, but {theirs} in Quartz; write the weekdays by name")
         })
@@ -138,7 +138,7 @@ fn is_restricted(field: &str) -> bool {
 
 /// Replaces weekday numbers with names, in a dialect where Sunday has the number `sunday`. Returns `None` if a number is out of
 /// range.
-fn with_names(field: &str, sunday: usize) -> Option<String> {
+fn with_weekday_names(field: &str, sunday: usize) -> Option<String> {
     const NAMES: [&str; 8] = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT", "SUN"];
     let named = |item: &str| {
         let (days, suffix) = item.split_at(item.find(['/', '#', 'L', 'l']).unwrap_or(item.len()));

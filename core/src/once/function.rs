@@ -6,7 +6,7 @@ use super::{Once, Turn};
 use crate::error::{Error, Result};
 use crate::locks::{Guard, unique_owner};
 use crate::work::RELEASE_TIMEOUT;
-use crate::work::future::Called;
+use crate::work::future::RunningFunction;
 
 impl Once {
     /// Runs `job(guard)` if a run is due, records its success, and returns its result. Returns `None` if the job is done, or if another
@@ -36,7 +36,7 @@ impl Once {
         let Turn::Run(run) = self.begin().timeout(timeout).await? else { return Ok(None) };
         let owner = unique_owner();
         run.start(owner, true)?;
-        let result = match Called::new(run.guard(), owner, job) {
+        let result = match RunningFunction::new(run.guard(), owner, job) {
             Some(called) => called.finish().await,
             None => None,
         };

@@ -35,7 +35,7 @@ pub(crate) const ADOPTIONS: &str = "record.schedules";
 pub(crate) const CONTROL: &str = "record.control";
 
 /// The delay before retrying to delete a record that has a sweep's temporary child, `SWEEP_PIN`.
-const PINNED_PAUSE: Duration = Duration::from_millis(50);
+const PINNED_RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// The nodes below the directory of a job.
 #[derive(Clone, Debug)]
@@ -51,7 +51,7 @@ pub(super) struct Nodes {
 
 /// The record, the history and the control of a job.
 #[derive(Debug)]
-pub(super) struct Stored {
+pub(super) struct StoredJob {
     pub(super) record: Option<Record>,
     pub(super) history: History,
     /// The version of the record's node, or `None` if it is missing.
@@ -75,10 +75,9 @@ impl Nodes {
     /// Reads the record's node after a quorum sync. The result therefore shows whether a write on an earlier connection was
     /// applied.
     pub(super) async fn entry(&self) -> Result<Option<Entry>> {
-        self.request(
-            "reading",
-            |link| async move { found(link.get_quorum_synced(self.record.as_str()).await) },
-        )
+        self.request("reading", |link| async move {
+            none_if_missing(link.get_quorum_synced(self.record.as_str()).await)
+        })
         .await
     }
 
@@ -87,24 +86,24 @@ impl Nodes {
     ///
     /// The control node is read first, so that a trigger cannot be missed. Either it is still in the control node, or the run
     /// that consumed it is in the record.
-    pub(super) async fn record(&self, is_timed: bool) -> Result<(Stored, Option<i64>)> {
+    pub(super) async fn record(&self, is_timed: bool) -> Result<(StoredJob, Option<i64>)> {
         let read = |link: Arc<BatchedLink>| async move {
             let reads = join(link.get(self.control.as_str()), link.get(self.record.as_str()));
-            let (now, (control, record)) = self.behind_quorum_sync(&link, is_timed, reads).await?;
-            Ok((now, [found(record)?, None, found(control)?]))
+            let (now, (control, record)) = self.after_quorum_sync(&link, is_timed, reads).await?;
+            Ok((now, [none_if_missing(record)?, None, none_if_missing(control)?]))
         };
         let (now, entries) = self.request("reading", read).await?;
         Ok((self.decode_stored(entries)?, now))
     }
 
     /// Like [`record`](Nodes::record), with the history.
-    pub(super) async fn stored(&self, is_timed: bool) -> Result<(Stored, Option<i64>)> {
+    pub(super) async fn stored(&self, is_timed: bool) -> Result<(StoredJob, Option<i64>)> {
         let read = |link: Arc<BatchedLink>| async move {
             let [control, record, history] =
                 [&self.control, &self.record, &self.history].map(|node| link.get(node.as_str()));
             let reads = join3(control, record, history);
-            let (now, (control, record, history)) = self.behind_quorum_sync(&link, is_timed, reads).await?;
-            Ok((now, [found(record)?, found(history)?, found(control)?]))
+            let (now, (control, record, history)) = self.after_quorum_sync(&link, is_timed, reads).await?;
+            Ok((now, [none_if_missing(record)?, none_if_missing(history)?, none_if_missing(control)?]))
         };
         let (now, entries) = self.request("reading", read).await?;
         Ok((self.decode_stored(entries)?, now))
@@ -113,27 +112,27 @@ impl Nodes {
     /// Like [`stored`](Nodes::stored), but in a single request, for the holder of the job's mutex. The server that granted the
     /// mutex has seen the writes of all earlier holders, so a quorum sync is needed only on a new link. The control node may be
     /// stale, but then the write that starts the run is refused.
-    pub(super) async fn stored_for_holder(&self) -> Result<Stored> {
+    pub(super) async fn stored_for_holder(&self) -> Result<StoredJob> {
         let read = |link: Arc<BatchedLink>| async move {
             let paths = [self.record.as_str(), self.history.as_str(), self.control.as_str()];
             let (quorum_synced, entries) = join(link.quorum_sync_once(), link.get_all(&paths)).await;
             quorum_synced?;
             let [record, history, control] = entries?.try_into().map_err(|_| Fault::Unknown)?;
-            Ok([found(record)?, found(history)?, found(control)?])
+            Ok([none_if_missing(record)?, none_if_missing(history)?, none_if_missing(control)?])
         };
         self.decode_stored(self.request("reading", read).await?)
     }
 
     /// Pipelines `reads` after a quorum sync. If `is_timed` is set, a write that reveals the leader's time replaces the quorum
     /// sync. That write goes through the quorum too, even if it fails because the record is missing.
-    async fn behind_quorum_sync<T>(
+    async fn after_quorum_sync<T>(
         &self,
         link: &BatchedLink,
         is_timed: bool,
         reads: impl Future<Output = T>,
     ) -> Result<(Option<i64>, T), Fault> {
         if is_timed {
-            let (now, read) = join(time_below(link, self.record.as_str()), reads).await;
+            let (now, read) = join(probe_leader_time(link, self.record.as_str()), reads).await;
             return Ok((now?, read));
         }
         let (quorum_synced, read) = join(link.send_quorum_sync().await.answer(), reads).await;
@@ -143,7 +142,8 @@ impl Nodes {
     /// Reads the schedules that clients have adopted since the run `last`.
     pub(super) async fn adoptions(&self, last: Option<&Record>) -> Result<Adoptions> {
         let path = self.adoptions.as_str();
-        let entry = self.request("reading", |link| async move { found(link.get(path).await) }).await?;
+        let entry =
+            self.request("reading", |link| async move { none_if_missing(link.get(path).await) }).await?;
         Ok(entry
             .map(|entry| Adoptions::decode(path, &entry.data))
             .transpose()?
@@ -156,28 +156,31 @@ impl Nodes {
     pub(super) async fn write_adoptions(&self, adoptions: &Adoptions, holder: &str) -> Result<()> {
         let (path, data) = (self.adoptions.as_str(), &adoptions.encode());
         let write = |link: Arc<BatchedLink>| async move {
-            let write = match found(link.get_quorum_synced(path).await)? {
+            let write = match none_if_missing(link.get_quorum_synced(path).await)? {
                 Some(_) => Write::Set { path, data, version: None },
                 None => Write::Create { path, data, mode: NodeMode::Persistent },
             };
-            found(link.multi(&[Write::Check { path: holder }, write]).await.map_err(|fault| fault.fault))
+            none_if_missing(
+                link.multi(&[Write::Check { path: holder }, write]).await.map_err(|fault| fault.fault),
+            )
         };
         self.request("writing the schedule of", write).await.map(drop)
     }
 
-    fn decode_stored(&self, [entry, history, control]: [Option<Entry>; 3]) -> Result<Stored> {
+    fn decode_stored(&self, [entry, history, control]: [Option<Entry>; 3]) -> Result<StoredJob> {
         let record = self.decode(entry.as_ref())?;
         let control_node =
             ControlNode::new(self.decode_control(control.as_ref())?, control.as_ref(), history.as_ref());
         let history = history.map(|entry| History::decode(self.history.as_str(), &entry.data)).transpose()?;
         let history = history.filter(|_| record.is_some()).unwrap_or_default();
-        Ok(Stored { record, history, version: entry.map(|entry| entry.version), control_node })
+        Ok(StoredJob { record, history, version: entry.map(|entry| entry.version), control_node })
     }
 
     /// Returns whether somebody holds the mutex.
     pub(super) async fn is_locked(&self) -> Result<bool> {
-        let names =
-            self.request("reading", |link| async move { found(link.children(self.lock.as_str()).await) });
+        let names = self.request("reading", |link| async move {
+            none_if_missing(link.children(self.lock.as_str()).await)
+        });
         Ok(names.await?.is_some_and(|names| names.iter().any(|name| name != SWEEP_PIN)))
     }
 
@@ -187,7 +190,8 @@ impl Nodes {
     pub(super) async fn time(&self) -> Result<Option<i64>> {
         let nodes: Vec<_> = [self.record.as_str(), ""].into_iter().chain(self.record.ancestors()).collect();
         for node in nodes {
-            let now = self.request("reading", |link| async move { time_below(&link, node).await }).await?;
+            let now =
+                self.request("reading", |link| async move { probe_leader_time(&link, node).await }).await?;
             if now.is_some() {
                 return Ok(now);
             }
@@ -206,27 +210,28 @@ impl Nodes {
                 [&self.adoptions, &self.record, &self.history].map(|node| link.delete(node.as_str()));
             let (control, adoptions, record, history) =
                 join4(link.get(self.control.as_str()), adoptions, record, history).await;
-            found(adoptions)?;
-            found(history)?;
+            none_if_missing(adoptions)?;
+            none_if_missing(history)?;
             if let Err(Fault::Refused(Refusal::NotEmpty)) = record {
-                let children = found(link.children(self.record.as_str()).await)?;
+                let children = none_if_missing(link.children(self.record.as_str()).await)?;
                 if children.iter().flatten().all(|name| name == SWEEP_PIN) {
                     return Ok(None);
                 }
             }
-            found(record)?;
-            found(control).map(Some)
+            none_if_missing(record)?;
+            none_if_missing(control).map(Some)
         };
         loop {
             match self.request("deleting", delete).await? {
                 Some(control) => return Ok(control),
-                None => sleep(PINNED_PAUSE).await,
+                None => sleep(PINNED_RETRY_DELAY).await,
             }
         }
     }
 
     pub(super) async fn delete_control(&self) -> Result<()> {
-        let delete = |link: Arc<BatchedLink>| async move { found(link.delete(self.control.as_str()).await) };
+        let delete =
+            |link: Arc<BatchedLink>| async move { none_if_missing(link.delete(self.control.as_str()).await) };
         self.request("deleting", delete).await.map(drop)
     }
 
@@ -249,7 +254,7 @@ impl Nodes {
 
 /// Returns the leader's time, from a transaction that creates and deletes a child of `node`. Returns `None` if the server refuses
 /// it.
-async fn time_below(link: &BatchedLink, node: &str) -> Result<Option<i64>, Fault> {
+async fn probe_leader_time(link: &BatchedLink, node: &str) -> Result<Option<i64>, Fault> {
     match link.multi(&time_probe(&format!("{node}/_zkcoord-time"))).await.map_err(|fault| fault.fault) {
         Ok(written) => Ok(first_set(&written).map(|(_, mtime)| mtime)),
         Err(Fault::Refused(_)) => Ok(None),
@@ -265,7 +270,7 @@ pub(super) fn first_set(written: &[Written]) -> Option<(i32, i64)> {
     })
 }
 
-pub(super) fn found<T>(answer: Result<T, Fault>) -> Result<Option<T>, Fault> {
+pub(super) fn none_if_missing<T>(answer: Result<T, Fault>) -> Result<Option<T>, Fault> {
     match answer {
         Err(Fault::Refused(Refusal::NoNode)) => Ok(None),
         answer => answer.map(Some),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::control::{Control, Pause};
-use super::control_node::{self, Found};
+use super::control_node::{self, ObservedJob};
 use super::nodes::Nodes;
 use super::{Once, bounded};
 use crate::error::{Error, ErrorCode, Result};
@@ -29,10 +29,10 @@ impl Once {
     /// # Ok(()) }
     /// ```
     pub fn pause(&self) -> Op<()> {
-        self.operate("paused", |nodes, is_sent| async move {
+        self.operator_op("paused", |nodes, is_sent| async move {
             let since = nodes.time().await?.unwrap_or_default();
             let pause = Pause { since, by: nodes.context.options().identity.to_string() };
-            change_job(&nodes, &is_sent, |Found { control, .. }| Control {
+            change_job(&nodes, &is_sent, |ObservedJob { control, .. }| Control {
                 pause: control.pause.or_else(|| Some(pause.clone())),
                 ..control
             })
@@ -56,7 +56,7 @@ impl Once {
     /// # Ok(()) }
     /// ```
     pub fn resume(&self) -> Op<()> {
-        self.operate("resumed", |nodes, is_sent| async move {
+        self.operator_op("resumed", |nodes, is_sent| async move {
             change_job(&nodes, &is_sent, |found| Control { pause: None, ..found.control }).await
         })
     }
@@ -79,7 +79,7 @@ impl Once {
     /// # Ok(()) }
     /// ```
     pub fn trigger(&self) -> Op<()> {
-        self.operate("triggered", |nodes, is_sent| async move {
+        self.operator_op("triggered", |nodes, is_sent| async move {
             // When retrying after a lost response, don't trigger again if a run has started meanwhile. That run satisfies this
             // call, whether or not the lost write was applied.
             change_job(&nodes, &is_sent, |found| Control {
@@ -107,7 +107,7 @@ impl Once {
     /// # Ok(()) }
     /// ```
     pub fn forget(&self) -> Op<()> {
-        self.operate("forgotten", |nodes, is_sent| async move {
+        self.operator_op("forgotten", |nodes, is_sent| async move {
             let Some(entry) = nodes.delete(&is_sent).await? else { return Ok(()) };
             // Delete a control node that cannot be decoded, so that `forget` also repairs a corrupt job.
             if nodes.decode_control(Some(&entry)).is_err() {
@@ -115,7 +115,7 @@ impl Once {
             }
             // Clear the control state, unless the job is paused or has a record again. A new record means that another client has
             // already started the next run, whose attempt must stay counted.
-            control_node::update(&nodes, &is_sent, |Found { control, has_run, .. }| {
+            control_node::update(&nodes, &is_sent, |ObservedJob { control, has_run, .. }| {
                 Ok(if has_run || control.pause.is_some() { control } else { Control::default() })
             })
             .await
@@ -124,7 +124,7 @@ impl Once {
 
     /// Builds an operation that runs `change` on the job's nodes. `change` must set its `AtomicBool` before it sends a write, so
     /// that a later timeout is reported as `INDETERMINATE`.
-    fn operate<F>(
+    fn operator_op<F>(
         &self,
         outcome: &'static str,
         change: impl FnOnce(Nodes, Arc<AtomicBool>) -> F + Send + 'static,
@@ -155,7 +155,11 @@ impl Once {
 
 /// Changes the job's control state. Fails if no job exists at the path, so that pausing a misspelt path does not appear to
 /// succeed.
-async fn change_job(nodes: &Nodes, is_sent: &AtomicBool, change: impl Fn(Found) -> Control) -> Result<()> {
+async fn change_job(
+    nodes: &Nodes,
+    is_sent: &AtomicBool,
+    change: impl Fn(ObservedJob) -> Control,
+) -> Result<()> {
     const NO_JOB: &str = "no job has been run or served there; check the spelling, the chroot and the key";
     control_node::update(nodes, is_sent, |found| match found.is_job {
         true => Ok(change(found)),

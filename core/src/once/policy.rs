@@ -107,7 +107,7 @@ impl Policy {
     }
 
     /// Like [`skip`](Policy::skip), for when the leader's time is unknown. Also returns `None` if the answer depends on the time.
-    pub(super) fn skip_at_any_time(&self, last: Option<&Record>, control: &Control) -> Option<SkipReason> {
+    pub(super) fn skip_without_clock(&self, last: Option<&Record>, control: &Control) -> Option<SkipReason> {
         if self.rule.is_timed() {
             return self.skip(true, None, control, 0, 0);
         }
@@ -127,7 +127,7 @@ impl Policy {
         let mut record = self.rule.run(last, asked, now, by);
         let every = self.rule.every();
         match last.filter(|last| self.rule.is_timed() && !self.rule.is_from_future(last, now)) {
-            Some(last) if self.is_same_time(last, asked, now) => {
+            Some(last) if self.is_same_occurrence(last, asked, now) => {
                 record.scheduled = last.scheduled(every);
                 // Keep `began` strictly increasing, even if a new leader's clock is behind. It identifies the run, and moving it
                 // back could make the same scheduled time due again.
@@ -178,12 +178,12 @@ impl Policy {
     ) -> Option<Attempts> {
         let last = last?;
         let is_current =
-            |_: &Attempts| self.is_same_time(last, asked, now) && !self.rule.is_from_future(last, now);
+            |_: &Attempts| self.is_same_occurrence(last, asked, now) && !self.rule.is_from_future(last, now);
         control.attempts_of(last).filter(is_current)
     }
 
     /// Returns whether a run would be for the same scheduled time, period or key as the last one.
-    fn is_same_time(&self, last: &Record, asked: i64, now: i64) -> bool {
+    fn is_same_occurrence(&self, last: &Record, asked: i64, now: i64) -> bool {
         let Some((next, _)) = self.rule.next(last) else { return true };
         match self.rule {
             Recurrence::Every(every) if self.serving_since.is_none() => asked < next - every / 4,

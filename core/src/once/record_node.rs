@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::control::Control;
 use super::control_node::{ControlChange, ControlNode, is_conflict};
 use super::history::History;
-use super::nodes::{Nodes, Stored, first_set};
+use super::nodes::{Nodes, StoredJob, first_set};
 use super::record::Record;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
@@ -31,7 +31,7 @@ pub(super) struct RecordNode {
 
 /// What is written together with the record.
 #[derive(Clone, Copy)]
-enum Beside<'a> {
+enum ExtraWrites<'a> {
     Nothing,
     /// The history, written unconditionally.
     History(&'a [u8]),
@@ -41,7 +41,7 @@ enum Beside<'a> {
 
 impl RecordNode {
     /// Creates the handle from the state in `stored`, which must have been read while `guard` was held.
-    pub(super) fn new(nodes: Nodes, guard: &Guard, stored: &Stored) -> Result<RecordNode> {
+    pub(super) fn new(nodes: Nodes, guard: &Guard, stored: &StoredJob) -> Result<RecordNode> {
         let lock = guard.hold()?.clone();
         Ok(RecordNode { nodes, lock, version: stored.version, control_node: stored.control_node.clone() })
     }
@@ -58,7 +58,7 @@ impl RecordNode {
             self.control_node = self.nodes.stored_for_holder().await?.control_node;
         }
         let history = history.encode();
-        while self.transact(Some(run), Beside::History(&history)).await?.is_none() {}
+        while self.transact(Some(run), ExtraWrites::History(&history)).await?.is_none() {}
         Ok(())
     }
 
@@ -74,7 +74,7 @@ impl RecordNode {
         before: &Control,
     ) -> Result<()> {
         while self.version.is_some() {
-            let control = self.control_node.control.withdrawn(before);
+            let control = self.control_node.control.with_start_undone(before);
             if control == self.control_node.control {
                 return self.write(last).await.map(drop);
             }
@@ -98,7 +98,7 @@ impl RecordNode {
         control: Control,
     ) -> Result<bool> {
         let change = ControlChange::new(control, history.encode());
-        let is_written = self.transact(record, Beside::Control(&change)).await?.is_some();
+        let is_written = self.transact(record, ExtraWrites::Control(&change)).await?.is_some();
         if is_written {
             self.control_node.note_written(&change);
         }
@@ -111,10 +111,10 @@ impl RecordNode {
     /// # Errors
     /// `LOCK_LOST` if the mutex is lost, and nothing was written; `NOT_AUTHORIZED`, `QUOTA`.
     pub(super) async fn write(&mut self, record: Option<&Record>) -> Result<Option<i64>> {
-        self.transact(record, Beside::Nothing).await
+        self.transact(record, ExtraWrites::Nothing).await
     }
 
-    async fn transact(&mut self, record: Option<&Record>, beside: Beside<'_>) -> Result<Option<i64>> {
+    async fn transact(&mut self, record: Option<&Record>, beside: ExtraWrites<'_>) -> Result<Option<i64>> {
         const LOCK: usize = 0;
         let data = record.map_or_else(Vec::new, Record::encode);
         let held_node = self.lock.held_node().clone();
@@ -130,7 +130,7 @@ impl RecordNode {
             };
             let mut writes = self.writes(&data);
             let first_beside = writes.len();
-            writes.extend(self.writes_beside(beside));
+            writes.extend(self.extra_writes(beside));
             let fault = match link.multi(&writes).await {
                 Ok(written) => {
                     let no_result = || Error::internal("a transaction has no result for its write");
@@ -147,9 +147,9 @@ impl RecordNode {
                 }
                 (Some((Refusal::NoNode, LOCK)), _) | (_, Fault::Gone) if !is_reply_lost => return Err(lost()),
                 (Some((refusal, member)), _) if member >= first_beside => match beside {
-                    Beside::Control(_) if is_conflict(refusal) => return Ok(None),
-                    Beside::Control(change) if self.control_node.note_refused(change) => {}
-                    Beside::History(_) if is_conflict(refusal) => {
+                    ExtraWrites::Control(_) if is_conflict(refusal) => return Ok(None),
+                    ExtraWrites::Control(change) if self.control_node.note_refused(change) => {}
+                    ExtraWrites::History(_) if is_conflict(refusal) => {
                         self.control_node.history_version = (*refusal == Refusal::NodeExists).then_some(0);
                     }
                     _ => return Err(fault.fault.into_error(&format!("writing {}", path.as_str()))),
@@ -194,13 +194,15 @@ impl RecordNode {
         writes
     }
 
-    fn writes_beside<'a>(&'a self, beside: Beside<'a>) -> Vec<Write<'a>> {
+    fn extra_writes<'a>(&'a self, beside: ExtraWrites<'a>) -> Vec<Write<'a>> {
         let path = self.nodes.history.as_str();
         match (beside, self.control_node.history_version) {
-            (Beside::Nothing, _) => Vec::new(),
-            (Beside::History(data), Some(_)) => vec![Write::Set { path, data, version: None }],
-            (Beside::History(data), None) => vec![Write::Create { path, data, mode: NodeMode::Persistent }],
-            (Beside::Control(change), _) => self.control_node.writes(&self.nodes, change),
+            (ExtraWrites::Nothing, _) => Vec::new(),
+            (ExtraWrites::History(data), Some(_)) => vec![Write::Set { path, data, version: None }],
+            (ExtraWrites::History(data), None) => {
+                vec![Write::Create { path, data, mode: NodeMode::Persistent }]
+            }
+            (ExtraWrites::Control(change), _) => self.control_node.writes(&self.nodes, change),
         }
     }
 }

@@ -64,7 +64,7 @@ pub(super) struct Start {
 }
 
 /// The details of a run that are attached to the held node of the job's mutex; see [`JobRun`].
-struct Started {
+struct StartedRun {
     due: Option<SystemTime>,
     attempt: Option<Attempts>,
     job: ZnodePath,
@@ -73,7 +73,7 @@ struct Started {
     session: Arc<Session>,
 }
 
-impl JobRun for Started {
+impl JobRun for StartedRun {
     fn due(&self) -> Option<SystemTime> {
         self.due
     }
@@ -87,8 +87,9 @@ impl JobRun for Started {
         context.spawn(async move {
             let uncounting = Box::pin(async move {
                 let is_sent = AtomicBool::new(false);
-                let updated =
-                    control_node::update(&nodes, &is_sent, |found| Ok(found.control.uncounted(attempt)));
+                let updated = control_node::update(&nodes, &is_sent, |found| {
+                    Ok(found.control.without_attempt(attempt))
+                });
                 if let Err(error) = updated.await {
                     tracing::warn!(%error, "a job was told to stop, and its run counts as an attempt");
                 }
@@ -111,17 +112,17 @@ struct Report {
 /// The outcomes of a run that are written to the record. A failure needs no write: other clients infer it from an unfinished
 /// record and a free mutex.
 #[derive(Clone, Copy, Debug)]
-enum End {
+enum RunEnd {
     Succeeded,
     Withdrawn,
 }
 
 impl Report {
-    async fn write(mut self, end: End) -> Result<()> {
+    async fn write(mut self, end: RunEnd) -> Result<()> {
         let Start { record, history, last, last_control, .. } = self.start;
         match end {
-            End::Withdrawn => self.node.restore(last.as_ref(), &history, &last_control).await,
-            End::Succeeded => {
+            RunEnd::Withdrawn => self.node.restore(last.as_ref(), &history, &last_control).await,
+            RunEnd::Succeeded => {
                 let duration = Some(self.began.until(BootInstant::now()).as_millis() as i64);
                 let history = History { succeeded: Some(record.began), duration, ..history };
                 self.node.write_success(&Record { progress: Progress::Done, ..record }, &history).await
@@ -139,7 +140,7 @@ impl OnceRun {
         }
         let is_timed = start.record.every > 0 || start.history.schedule.is_some();
         let held_node = node.lock.held_node();
-        held_node.set_job_run(Arc::new(Started {
+        held_node.set_job_run(Arc::new(StartedRun {
             due: is_timed.then(|| system_time(start.record.scheduled)),
             attempt: start.control.attempts,
             job: node.nodes.job.clone(),
@@ -186,7 +187,7 @@ impl OnceRun {
     /// ```
     pub fn start(&self, owner: u64, can_stop: bool) -> Result<()> {
         self.guard.check()?;
-        self.report.get()?.lock().as_ref().ok_or_else(ended)?;
+        self.report.get()?.lock().as_ref().ok_or_else(already_ended_error)?;
         self.guard.start(Kind::Work, owner, can_stop).inspect_err(|_| drop(self.withdraw()))
     }
 
@@ -222,7 +223,7 @@ impl OnceRun {
     /// # Ok(()) }
     /// ```
     pub fn succeed(&self) -> Op<()> {
-        self.end(End::Succeeded)
+        self.end(RunEnd::Succeeded)
     }
 
     /// Gives the turn up because the job could not be started, and releases the mutex. The run neither counts, even
@@ -243,12 +244,12 @@ impl OnceRun {
     /// # Ok(()) }
     /// ```
     pub fn withdraw(&self) -> Op<()> {
-        self.end(End::Withdrawn)
+        self.end(RunEnd::Withdrawn)
     }
 
-    fn end(&self, end: End) -> Op<()> {
+    fn end(&self, end: RunEnd) -> Op<()> {
         Op::attempt(|| {
-            let mut report = self.report.get()?.lock().take().ok_or_else(ended)?;
+            let mut report = self.report.get()?.lock().take().ok_or_else(already_ended_error)?;
             let (nodes, guard) = (report.node.nodes.clone(), self.guard.clone());
             let session = guard.session().ok_or_else(Error::forked)?;
             let registration = Registration::write(&nodes.context);
@@ -280,13 +281,15 @@ impl OnceRun {
                     Deadline::Never => Deadline::after(Some(session_timeout)),
                     deadline => deadline.once_within(ONE_ANSWER),
                 };
-                let written =
-                    deadline.run(written).await.ok_or_else(|| end.unconfirmed(nodes.record.as_str()))?;
+                let written = deadline
+                    .run(written)
+                    .await
+                    .ok_or_else(|| end.unconfirmed_error(nodes.record.as_str()))?;
                 let written =
                     written.map_err(|_| Error::internal("the task that reports a run ended early"))?;
                 // Ignore a timeout of the release, which continues in the background. The outcome of the write is already known.
                 let released = deadline.run(releasing).await.and_then(Result::ok).unwrap_or(Ok(()));
-                written.map_err(|error| end.unrecorded(error)).and(released)
+                written.map_err(|error| end.unrecorded_error(error)).and(released)
             }))
         })
     }
@@ -308,30 +311,30 @@ fn share_for_report(guard: &Guard) -> Option<Guard> {
     Some(Guard::new(guard.context().ok()?.clone(), node.join_to_record()?))
 }
 
-fn ended() -> Error {
+fn already_ended_error() -> Error {
     Error::new(ErrorCode::InvalidArgument, "run: its success was reported before, or it was withdrawn")
 }
 
-impl End {
+impl RunEnd {
     fn result(self, written: &Result<()>) -> Run {
         match (self, written) {
-            (End::Succeeded, Ok(())) => Run::Succeeded,
-            (End::Withdrawn, Ok(())) => Run::Skipped,
+            (RunEnd::Succeeded, Ok(())) => Run::Succeeded,
+            (RunEnd::Withdrawn, Ok(())) => Run::Skipped,
             (_, Err(_)) => Run::Failed,
         }
     }
 
-    fn unconfirmed(self, record: &str) -> Error {
+    fn unconfirmed_error(self, record: &str) -> Error {
         let unknown = match self {
-            End::Succeeded => "the success of the run; if it is not recorded, the run has failed",
-            End::Withdrawn => "that the job was not started; if that is not recorded, the run has failed",
+            RunEnd::Succeeded => "the success of the run; if it is not recorded, the run has failed",
+            RunEnd::Withdrawn => "that the job was not started; if that is not recorded, the run has failed",
         };
         Error::new(ErrorCode::Indeterminate, format!("{record}: no server has confirmed {unknown}"))
     }
 
-    fn unrecorded(self, error: Error) -> Error {
+    fn unrecorded_error(self, error: Error) -> Error {
         match (self, error.code()) {
-            (End::Succeeded, ErrorCode::LockLost) => {
+            (RunEnd::Succeeded, ErrorCode::LockLost) => {
                 let message = format!("{}; the success of the run is not recorded", error.message());
                 Error::new(ErrorCode::LockLost, message)
             }

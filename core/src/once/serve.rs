@@ -30,11 +30,11 @@ use crate::work::{Backoff, Dispatcher, JobTurn, OnError, Recipe, RunLoop, future
 /// may just have raced with the close. A second start fails with `CLOSED`, because code that restarts the loop would otherwise
 /// spin forever.
 #[derive(Default)]
-struct LateStarts(Mutex<BTreeSet<ZnodePath>>);
+struct StartsAfterClose(Mutex<BTreeSet<ZnodePath>>);
 
-impl PerClient for LateStarts {
-    fn for_client(_: &Context) -> LateStarts {
-        LateStarts::default()
+impl PerClient for StartsAfterClose {
+    fn for_client(_: &Context) -> StartsAfterClose {
+        StartsAfterClose::default()
     }
 }
 
@@ -87,14 +87,14 @@ impl Once {
             return Err(Error::new(ErrorCode::InvalidArgument, message));
         }
         if let Err(closed) = nodes.context.shared::<Running>().check_open()
-            && !nodes.context.shared::<LateStarts>().0.lock().insert(nodes.record.clone())
+            && !nodes.context.shared::<StartsAfterClose>().0.lock().insert(nodes.record.clone())
         {
             return Err(closed);
         }
         nodes.context.shared::<Running>().nest_job();
         let job = self.clone();
         Ok(self.loops.get()?.start(&nodes.context, Recipe::Job, OnError::Retry, |dispatcher| {
-            async move { dispatcher.run(Box::pin(job.keep_schedule(&dispatcher))).await }.in_current_span()
+            async move { dispatcher.run(Box::pin(job.run_on_schedule(&dispatcher))).await }.in_current_span()
         }))
     }
 
@@ -114,7 +114,7 @@ impl Once {
         }
     }
 
-    async fn keep_schedule(&self, dispatcher: &Dispatcher) -> Result<Infallible> {
+    async fn run_on_schedule(&self, dispatcher: &Dispatcher) -> Result<Infallible> {
         let ((nodes, mut policy), mut backoff) = (self.nodes()?, Backoff::default());
         policy.serving_since = Some(Instant::now());
         let mut watch = JobWatch::new(nodes.clone());

@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime};
 
 use super::control::Control;
 use super::history::History;
-use super::nodes::{Nodes, Stored};
+use super::nodes::{Nodes, StoredJob};
 use super::policy::{Policy, cutoff, retry_time};
 use super::record::{Progress, Record, system_time};
 use super::recurrence::Recurrence;
@@ -56,7 +56,7 @@ impl JobStatus {
             }
             running = false;
         }
-        let Stored { record: last, history, control_node, .. } = &stored;
+        let StoredJob { record: last, history, control_node, .. } = &stored;
         let (last, adoptions) = (last.as_ref(), nodes.adoptions(last.as_ref()).await?);
         let (mut rule, mut newer) = (policy.rule.clone(), Vec::new());
         if !rule.is_timed() {
@@ -72,19 +72,16 @@ impl JobStatus {
             Error::new(ErrorCode::NotAuthorized, message)
         };
         let now = if rule.is_timed() { nodes.time().await?.ok_or_else(refused)? } else { 0 };
-        let by_rule = |rule| {
-            let policy = Policy { rule, ..policy };
-            let adopted = policy.new_schedule(last, history).and_then(|schedule| {
-                adoptions.time_of(&schedule).or(last.map(|_| policy.adopted_at(now, Instant::now())))
-            });
-            let cutoff = adopted.and_then(|adopted| cutoff(last, history, adopted));
-            JobStatus::of(last.cloned(), history.clone(), running, &policy, cutoff, now).controlled(
-                last,
-                &control_node.control,
-                &policy,
-                now,
-            )
-        };
+        let by_rule =
+            |rule| {
+                let policy = Policy { rule, ..policy };
+                let adopted = policy.new_schedule(last, history).and_then(|schedule| {
+                    adoptions.time_of(&schedule).or(last.map(|_| policy.adopted_at(now, Instant::now())))
+                });
+                let cutoff = adopted.and_then(|adopted| cutoff(last, history, adopted));
+                JobStatus::of(last.cloned(), history.clone(), running, &policy, cutoff, now)
+                    .with_control_state(last, &control_node.control, &policy, now)
+            };
         // Report the job as overdue only if it is overdue under every stored schedule, because a newly adopted schedule may have
         // been rolled back.
         Ok(newer.into_iter().map(by_rule).find(|status| !status.overdue).unwrap_or_else(|| by_rule(rule)))
@@ -141,7 +138,7 @@ impl JobStatus {
 
     /// Fills in the fields that depend on the control state: pause, trigger and attempts. If the caller has not set `attempts`,
     /// the limit stored with the last run applies.
-    fn controlled(
+    fn with_control_state(
         mut self,
         last: Option<&Record>,
         control: &Control,

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use futures_util::FutureExt;
 use futures_util::future::join;
 
-use super::nodes::{Nodes, found};
+use super::nodes::{Nodes, none_if_missing};
 use crate::error::Result;
 use crate::session::{BatchedLink, Fault, Watch, WatchEvent};
 
@@ -80,7 +80,7 @@ async fn watch_history(nodes: &Nodes, slot: &mut Option<Watch>, exists: &mut boo
 /// Returns whether the node exists, and a watch that fires when that changes.
 async fn watch_deletion_or_creation(link: Arc<BatchedLink>, path: &str) -> Result<(bool, Watch), Fault> {
     loop {
-        if let Some((_, watch)) = found(link.watch_children(path).await)? {
+        if let Some((_, watch)) = none_if_missing(link.watch_children(path).await)? {
             return Ok((true, watch));
         }
         if let (false, watch) = link.watch_existence(path).await? {

@@ -19,16 +19,16 @@ use crate::util::weak_map::WeakMap;
 use crate::work::{Backoff, Dispatcher};
 
 /// The least time between two grants of one shard, so that work that ends at once does not keep the servers busy.
-const PAUSE: Duration = Duration::from_secs(1);
+const MIN_GRANT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A local mutex for each shard, held until the shard's function has ended. It keeps two calls from overlapping in one process,
 /// where no fencing token protects their shared state.
 #[derive(Default)]
-struct Turns(WeakMap<ZnodePath, Mutex<()>>);
+struct LocalShardLocks(WeakMap<ZnodePath, Mutex<()>>);
 
-impl PerClient for Turns {
-    fn for_client(_: &Context) -> Turns {
-        Turns::default()
+impl PerClient for LocalShardLocks {
+    fn for_client(_: &Context) -> LocalShardLocks {
+        LocalShardLocks::default()
     }
 }
 
@@ -76,19 +76,21 @@ impl Claims {
     /// Acquires one shard and offers it to the caller, again and again (step 5). Dropping the future gives the shard up (step 6).
     async fn hold(&self, session: &Session, worker: &str, shard: u32) -> Result<Infallible> {
         let path = self.shards.path.clone()?.join(&format!("{LOCKS}/{shard}"));
-        let turn = self.shards.context.get()?.shared::<Turns>().0.get(path.clone(), |_| Mutex::new(()));
+        let turn =
+            self.shards.context.get()?.shared::<LocalShardLocks>().0.get(path.clone(), |_| Mutex::new(()));
         let (mutex, mut backoff) = (self.shards.mutex.at(path), Backoff::default());
         loop {
             let turn = tokio::select! {
                 biased;
                 turn = turn.clone().lock_owned() => turn,
-                never = self.stall_after(sleep(session.grace()), worker, shard) => match never {},
+                never = self.announce_stall_after(sleep(session.grace()), worker, shard) => match never {},
             };
             let guard = mutex.acquire().await?;
             // Keep the node after any loss, so that the next owner waits for the work to end.
             guard.hold()?.keep_after_loss();
             guard.hold()?.attach(Box::new(self.in_use.subscribe()));
-            let (kept, again) = (Box::new((turn, self.in_use.subscribe())), Instant::now() + PAUSE);
+            let (kept, again) =
+                (Box::new((turn, self.in_use.subscribe())), Instant::now() + MIN_GRANT_INTERVAL);
             let node = guard.hold()?.held_node().clone();
             let grace = async {
                 node.retention_ended().await;
@@ -97,14 +99,19 @@ impl Claims {
             let retry = tokio::select! {
                 biased;
                 retry = self.dispatcher.offer(Some(shard), guard, kept, &mut backoff) => retry?,
-                never = self.stall_after(grace, worker, shard) => match never {},
+                never = self.announce_stall_after(grace, worker, shard) => match never {},
             };
             sleep_until(retry.max(again)).await;
         }
     }
 
     /// After `grace`, asks the other workers to serve the shard, until this future is dropped (step 8).
-    async fn stall_after(&self, grace: impl Future<Output = ()>, worker: &str, shard: u32) -> Infallible {
+    async fn announce_stall_after(
+        &self,
+        grace: impl Future<Output = ()>,
+        worker: &str,
+        shard: u32,
+    ) -> Infallible {
         grace.await;
         let notice = Box::pin(self.shards.join(WORKERS, &stalled::notice(worker, shard))).await;
         if let Err(error) = &notice {

@@ -18,16 +18,16 @@ use crate::session::{Fault, Link, Refusal, Session, Write};
 
 /// A worker delays its write of the plan by this much for each worker whose name sorts before its own, so that usually only the
 /// first one writes. If the plan is still unchanged then, those workers may be dead, and it writes the plan itself.
-const TURN: Duration = Duration::from_millis(50);
+const WRITE_DELAY_PER_RANK: Duration = Duration::from_millis(50);
 
-/// The maximum delay before a worker writes the plan, as a multiple of [`TURN`].
-const MAX_TURNS: usize = 10;
+/// The maximum delay before a worker writes the plan, as a multiple of [`WRITE_DELAY_PER_RANK`].
+const MAX_DELAY_RANK: usize = 10;
 
 /// The pause between two reads in the rare states that no watch covers.
-const POLL: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Follows and updates the plan on behalf of one worker, for the duration of one session.
-pub(super) struct Follower<'a> {
+pub(super) struct PlanFollower<'a> {
     context: &'a Context,
     path: &'a ZnodePath,
     count: u32,
@@ -59,10 +59,10 @@ impl From<Error> for Failure {
     }
 }
 
-impl<'a> Follower<'a> {
-    pub(super) fn new(context: &'a Context, path: &'a ZnodePath, count: u32) -> Follower<'a> {
+impl<'a> PlanFollower<'a> {
+    pub(super) fn new(context: &'a Context, path: &'a ZnodePath, count: u32) -> PlanFollower<'a> {
         let name = format!("{count}-{}", context.uuids().next().simple());
-        Follower { context, path, count, name, has_answered: false, has_logged_wait: false }
+        PlanFollower { context, path, count, name, has_answered: false, has_logged_wait: false }
     }
 
     /// Sends the worker's shards to `own` after each change. Returns only with an error. Once the session has ended, the future
@@ -78,7 +78,7 @@ impl<'a> Follower<'a> {
                 Ok(()) | Err(Failure::Fault(Fault::Refused(Refusal::BadVersion))) => {}
                 Err(Failure::Fault(Fault::Unknown | Fault::Gone)) => session.wait_reconnect(&link).await,
                 // Another program has deleted the shards' nodes. Wait for this worker's membership to recreate them.
-                Err(Failure::Fault(Fault::Refused(Refusal::NoNode))) => sleep(POLL).await,
+                Err(Failure::Fault(Fault::Refused(Refusal::NoNode))) => sleep(POLL_INTERVAL).await,
                 Err(Failure::Fault(fault)) => {
                     return Err(fault.into_error(&format!("following the shards of {}", self.path.as_str())));
                 }
@@ -101,19 +101,24 @@ impl<'a> Follower<'a> {
                     tracing::info!(path, "waiting for the functions of workers with the old count to end");
                 }
                 own.send_replace(BTreeSet::new());
-                sleep(POLL).await;
+                sleep(POLL_INTERVAL).await;
                 return Ok(());
             }
             _ => Plan::empty(self.count),
         };
         let assigned = plan.workers.get(&self.name).into_iter().flatten().copied();
         own.send_replace(assigned.chain(stalled::shards(&plan, &members)).collect());
-        let workers: BTreeSet<_> = members.into_iter().filter(|name| self.is_colleague(name)).collect();
+        let workers: BTreeSet<_> =
+            members.into_iter().filter(|name| self.is_compatible_worker(name)).collect();
         let rank = workers.iter().position(|name| *name == self.name);
         if let Some(rank) = rank
             && let Some(next) = self.next_plan(link, &plan, &workers).await?
         {
-            if rank > 0 && timeout(TURN * rank.min(MAX_TURNS) as u32, plan_changed.wait()).await.is_ok() {
+            if rank > 0
+                && timeout(WRITE_DELAY_PER_RANK * rank.min(MAX_DELAY_RANK) as u32, plan_changed.wait())
+                    .await
+                    .is_ok()
+            {
                 return Ok(());
             }
             let data = next.encode();
@@ -138,13 +143,13 @@ impl<'a> Follower<'a> {
         if self.has_answered && plan.next(workers) == *plan {
             return Ok(None);
         }
-        let silent = roll_call::silent(link, &self.path.join(WORKERS), workers, &self.name).await?;
+        let silent = roll_call::silent_workers(link, &self.path.join(WORKERS), workers, &self.name).await?;
         self.has_answered = true;
         Ok(Some(plan.next_with_silent(workers, &silent)).filter(|next| next != plan))
     }
 
     /// Returns whether a member of the group is a worker with the same count.
-    fn is_colleague(&self, name: &str) -> bool {
+    fn is_compatible_worker(&self, name: &str) -> bool {
         let uuid = name.strip_prefix(&format!("{}-", self.count));
         uuid.is_some_and(|uuid| uuid.bytes().all(|byte| byte.is_ascii_hexdigit()))
     }

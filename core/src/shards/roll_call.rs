@@ -14,7 +14,7 @@ use crate::session::{Entry, Fault, Link, Refusal, Write};
 
 /// Rewrites the node of the worker `own` to show that it is alive. Returns the workers that have not done so since the most
 /// recent join.
-pub(super) async fn silent(
+pub(super) async fn silent_workers(
     link: &Link,
     group: &ZnodePath,
     workers: &BTreeSet<String>,

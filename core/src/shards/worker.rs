@@ -8,7 +8,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
 use super::claims::Claims;
-use super::follow::Follower;
+use super::follow::PlanFollower;
 use super::{DRAINING, Shards, WORKERS};
 use crate::error::Result;
 use crate::groups::Membership;
@@ -104,20 +104,20 @@ async fn work(claims: &Claims, membership: &mut Option<Membership>) -> Result<In
         tokio::select! {
             biased;
             () = session.gone() => {}
-            failed = work_in(&session, claims, membership) => return failed,
+            failed = work_in_session(&session, claims, membership) => return failed,
         }
         *membership = None;
     }
 }
 
-async fn work_in(
+async fn work_in_session(
     session: &Session,
     claims: &Claims,
     membership: &mut Option<Membership>,
 ) -> Result<Infallible> {
     let shards = &claims.shards;
     let path = shards.path.clone()?;
-    let mut follower = Follower::new(shards.context.get()?, &path, shards.count);
+    let mut follower = PlanFollower::new(shards.context.get()?, &path, shards.count);
     *membership = Some(shards.join(WORKERS, &follower.name).await?);
     let (own, name) = (watch::Sender::new(BTreeSet::new()), follower.name.clone());
     tokio::select! {

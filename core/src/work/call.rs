@@ -100,7 +100,7 @@ impl Call {
             was_stopped: self.is_stopped(),
             was_overdue: loss == Some(Loss::HeldTooLong),
             // Count a lapse too, because the outage may have hit the function's other connections even if its lock has survived.
-            was_cut_off: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone))
+            may_be_outage: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone))
                 || self.hold.held_node().has_lapsed()
                 || is_caused_by_outage,
         }
@@ -217,7 +217,7 @@ impl Work {
         let Some(mut call) = slot.lock().take() else { return Verdict::Continue };
         call.hold.held_node().lose_if_interrupted();
         let mut at_end = call.circumstances(&outcome);
-        at_end.was_cut_off |= may_be_loss;
+        at_end.may_be_outage |= may_be_loss;
         let Ruling { verdict, has_failed } =
             Ruling::of(call.control.recipe, call.control.on_error, &outcome, at_end);
         if has_failed {

@@ -19,23 +19,23 @@ use crate::path::name_of;
 use crate::session::Loss;
 
 /// A running user function. The function has its own guard on the lock, so the lock stays held if it drops that guard.
-pub(crate) struct Called<F> {
+pub(crate) struct RunningFunction<F> {
     owner: u64,
     // Declared before `lent`, so that it is dropped first. A guard that the future still owns is then already released when
     // `lent` checks it.
     future: Pin<Box<F>>,
-    lent: Lent,
+    lent: LentGuard,
 }
 
 /// Tracks the guard that was passed to a function. If the function is cancelled after moving that guard to another thread or
 /// task, dropping this resigns the lock, which tells that code to stop too.
-struct Lent {
+struct LentGuard {
     context: Arc<Context>,
     hold: Arc<Hold>,
     has_returned: bool,
 }
 
-impl Drop for Lent {
+impl Drop for LentGuard {
     fn drop(&mut self) {
         if self.has_returned || self.hold.has_ended() || self.context.runtime().process().check().is_err() {
             return;
@@ -57,14 +57,18 @@ impl Drop for CancelAtLapse {
     }
 }
 
-impl<F: Future> Called<F> {
+impl<F: Future> RunningFunction<F> {
     /// Calls `function`, unless the lock is lost.
-    pub(crate) fn new(guard: &Guard, owner: u64, function: impl FnOnce(Guard) -> F) -> Option<Called<F>> {
+    pub(crate) fn new(
+        guard: &Guard,
+        owner: u64,
+        function: impl FnOnce(Guard) -> F,
+    ) -> Option<RunningFunction<F>> {
         let guard = guard.share()?;
         let (context, hold) = (guard.context().ok()?.clone(), guard.hold().ok()?.clone());
         hold.attach(Box::new(CancelAtLapse(hold.held_node().clone())));
-        let lent = Lent { context, hold, has_returned: false };
-        Some(Called { owner, future: Box::pin(within([owner], || function(guard))), lent })
+        let lent = LentGuard { context, hold, has_returned: false };
+        Some(RunningFunction { owner, future: Box::pin(within([owner], || function(guard))), lent })
     }
 
     /// Awaits the function's result. If the lock is lost after the function has dropped its guard, the function cannot notice the
@@ -79,21 +83,21 @@ impl<F: Future> Called<F> {
     }
 
     async fn output(&mut self) -> Option<F::Output> {
-        let Called { owner, future, lent: Lent { hold, .. } } = self;
+        let RunningFunction { owner, future, lent: LentGuard { hold, .. } } = self;
         let node = hold.held_node();
         // Don't start polling the function if the lock has been lost since its future was created.
         node.lose_if_uncertain();
         if node.state() != HoldState::Held {
             return None;
         }
-        let is_lost_unheard = async {
+        let is_lost_without_guard = async {
             node.ended().await;
             hold.state() == HoldState::Released
         };
         tokio::select! {
             biased;
             output = poll_fn(|cx| within([*owner], || future.as_mut().poll(cx))) => Some(output),
-            true = is_lost_unheard => None,
+            true = is_lost_without_guard => None,
         }
     }
 }
@@ -142,7 +146,7 @@ where
                 next = run_loop.next();
                 let (shard, owner) = (work.shard().unwrap_or(0), unique_owner());
                 if work.start(owner)
-                    && let Some(called) = Called::new(&guard, owner, |guard| function(shard, guard))
+                    && let Some(called) = RunningFunction::new(&guard, owner, |guard| function(shard, guard))
                 {
                     running.push(async move {
                         let result = called.finish().await;

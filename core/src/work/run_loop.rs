@@ -155,7 +155,7 @@ struct Started {
     /// The loops that have been started. Ended loops are pruned only when a new one is added, so this is empty only before the
     /// first.
     loops: Vec<Weak<Control>>,
-    first_leaves: bool,
+    ends_first_loop: bool,
 }
 
 impl Loops {
@@ -192,7 +192,7 @@ impl Loops {
 
     fn add(&self, control: &Arc<Control>) {
         let mut started = self.0.lock();
-        if started.first_leaves && started.loops.is_empty() {
+        if started.ends_first_loop && started.loops.is_empty() {
             control.leave();
         }
         started.loops.retain(|other| other.strong_count() > 0);
@@ -207,7 +207,7 @@ impl Loops {
     /// Ends all running loops. If none has been started yet, the first one will end at once, because a signal handler may call
     /// this just before `run`.
     pub(crate) fn leave(&self) {
-        self.0.lock().first_leaves = true;
+        self.0.lock().ends_first_loop = true;
         self.end_current();
     }
 }
@@ -253,7 +253,7 @@ impl Dispatcher {
         kept: Attachment,
         backoff: &mut Backoff,
     ) -> Result<Instant> {
-        let _owned = Owned(guard.hold()?.clone());
+        let _owned = ResignOnDrop(guard.hold()?.clone());
         self.dispatch(shard, guard, kept, None, backoff).await
     }
 
@@ -299,9 +299,9 @@ impl Dispatcher {
 }
 
 /// Resigns the lock when dropped, so that cancelling [`Dispatcher::offer`] tells the caller's function to stop.
-struct Owned(Arc<Hold>);
+struct ResignOnDrop(Arc<Hold>);
 
-impl Drop for Owned {
+impl Drop for ResignOnDrop {
     fn drop(&mut self) {
         // Keep the node for the grace period, so that the function has time to stop. Do this first, because the check below may
         // turn a lapse that the function has not seen into a loss.

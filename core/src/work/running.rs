@@ -107,7 +107,8 @@ impl Function {
     /// Registers this code as running, so that closing the client waits until the returned value is dropped.
     ///
     /// # Errors
-    /// `CLOSED` if the client is closing, unless running code may depend on this code; see [`may_join`](Function::may_join).
+    /// `CLOSED` if the client is closing, unless running code may depend on this code; see
+    /// [`may_start_during_drain`](Function::may_start_during_drain).
     pub(crate) fn register(self, context: &Context) -> Result<Registration> {
         let (running, key, mut admitted) = (context.shared::<Running>(), unique_owner(), Ok(()));
         // Check and insert while `entries` is locked, so that a concurrent close either waits for this function or refuses it.
@@ -117,8 +118,8 @@ impl Function {
                 let function = entries.entry(key).or_default().insert(self);
                 // Don't spawn a watchdog task for a plain lock, which may be held for only microseconds. `begin_drain` spawns it
                 // if the client closes.
-                if !function.is_plain() {
-                    function.watch(context, key);
+                if !function.is_under_plain_lock() {
+                    function.spawn_watchdog(context, key);
                 }
             }
         });
@@ -130,13 +131,15 @@ impl Function {
     /// - It is nested in `other`, which may need another lock to finish.
     /// - `other` is work that has not been interrupted. Work may take a lock on any thread.
     /// - It is a job that already has its turn. Refusing it would return `CLOSED` at once, without the delay of step 4.
-    fn may_join(&self, other: &Function, is_work_interrupted: bool) -> bool {
+    fn may_start_during_drain(&self, other: &Function, is_work_interrupted: bool) -> bool {
         if self.kind == Kind::Bare {
             // Admit a bare guard if any registered code is running, because that code may have requested it. Other bare guards
             // don't count, or threads that keep acquiring in turn would prolong the drain.
             return other.kind != Kind::Bare;
         }
-        self.callers.contains(&other.owner) || (!other.is_plain() && !is_work_interrupted) || !self.is_plain()
+        self.callers.contains(&other.owner)
+            || (!other.is_under_plain_lock() && !is_work_interrupted)
+            || !self.is_under_plain_lock()
     }
 
     /// Returns whether this code's lock was lost other than by a planned stop, so that another client may hold it now.
@@ -145,12 +148,12 @@ impl Function {
         !node.is_certain() && !node.is_resigning() && node.state() != HoldState::Released
     }
 
-    fn is_plain(&self) -> bool {
+    fn is_under_plain_lock(&self) -> bool {
         self.kind != Kind::Work
     }
 
     /// Spawns a task that removes the entry `key`, and warns, if this code is still running when its grace period ends.
-    fn watch(&mut self, context: &Context, key: u64) {
+    fn spawn_watchdog(&mut self, context: &Context, key: u64) {
         let (running, node) = (context.shared::<Running>(), self.node().clone());
         self.watchdog = context.spawn(async move {
             // During a close, also stop waiting once the session may have expired. A lapse that the program has not seen starts
@@ -245,8 +248,9 @@ impl Running {
         let is_replaced = |it: &Function| it.kind == Kind::Bare && Arc::ptr_eq(&it.hold, &new.hold);
         entries.retain(|_, entry| !entry.as_ref().is_some_and(is_replaced));
         let is_work_interrupted = self.is_work_interrupted();
-        let may_join = entries.values().flatten().any(|other| new.may_join(other, is_work_interrupted));
-        may_join.then_some(()).ok_or_else(Error::closed)
+        let may_start_during_drain =
+            entries.values().flatten().any(|other| new.may_start_during_drain(other, is_work_interrupted));
+        may_start_during_drain.then_some(()).ok_or_else(Error::closed)
     }
 
     /// Returns whether code under a plain lock has noticed that the close told it to stop (step 2). A job may have depended on
@@ -274,14 +278,14 @@ impl Running {
             entries.retain(|key, entry| match entry {
                 Some(function) if is_exempt(function) => false,
                 Some(function) if function.watchdog.is_none() => {
-                    function.watch(context, *key);
+                    function.spawn_watchdog(context, *key);
                     function.node().is_certain() || function.node().is_resigning()
                 }
                 _ => true,
             });
         });
         if is_first {
-            self.stop(Function::is_plain);
+            self.stop(Function::is_under_plain_lock);
         }
         !self.is_idle()
     }
@@ -290,7 +294,8 @@ impl Running {
     pub(crate) fn stop(&self, is_chosen: impl Fn(&Function) -> bool) {
         let entries = self.entries.borrow();
         let functions = || entries.values().flatten();
-        let work: Vec<_> = functions().filter(|it| !it.is_plain() && !it.has_called_close).collect();
+        let work: Vec<_> =
+            functions().filter(|it| !it.is_under_plain_lock() && !it.has_called_close).collect();
         let mut interrupted = self.interrupted.lock();
         let is_early = interrupted.is_none();
         let is_spared = |it: &Function| match it.kind {
@@ -300,7 +305,7 @@ impl Running {
         };
         let chosen = || functions().filter(|it| it.can_stop && is_chosen(it) && !is_spared(it));
         if let Some(interrupted) = &mut *interrupted {
-            let told = chosen().filter(|it| it.is_plain() && it.node().is_current());
+            let told = chosen().filter(|it| it.is_under_plain_lock() && it.node().is_current());
             interrupted.extend(told.map(|it| it.node().clone()));
         }
         let holds: Vec<_> = chosen().map(|function| function.hold.clone()).collect();
@@ -312,7 +317,7 @@ impl Running {
     /// But if the close has interrupted code that the job may depend on, the lock is given up and the run does not count (step
     /// 2).
     pub(crate) fn end_work(&self, node: &Arc<HeldNode>) {
-        let is_it = |it: &Function| !it.is_plain() && Arc::ptr_eq(it.node(), node);
+        let is_it = |it: &Function| !it.is_under_plain_lock() && Arc::ptr_eq(it.node(), node);
         let key =
             self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
         if key.is_some() && self.is_work_interrupted() {
@@ -354,7 +359,7 @@ impl Running {
         });
         // Tell code under plain locks to stop. It may have been spared for the sake of the calling work, which is now waiting for
         // it to end.
-        self.stop(Function::is_plain);
+        self.stop(Function::is_under_plain_lock);
         let has_called_close =
             |entry: &Option<Function>| entry.as_ref().is_some_and(|it| it.has_called_close);
         drop(self.entries.subscribe().wait_for(|entries| entries.values().all(has_called_close)).await);
@@ -381,8 +386,8 @@ impl Running {
         let mut removed = None;
         self.entries.send_modify(|entries| removed = entries.remove(&key));
         let removed = removed.flatten()?;
-        if !removed.is_plain() && self.check_open().is_err() {
-            self.stop(Function::is_plain);
+        if !removed.is_under_plain_lock() && self.check_open().is_err() {
+            self.stop(Function::is_under_plain_lock);
         }
         Some(removed)
     }

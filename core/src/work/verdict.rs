@@ -56,7 +56,7 @@ pub(super) struct Circumstances {
     /// The function exceeded its `max_hold`.
     pub(super) was_overdue: bool,
     /// The function's error may have been caused by an outage.
-    pub(super) was_cut_off: bool,
+    pub(super) may_be_outage: bool,
 }
 
 /// A verdict, and whether the function has failed. A failure with [`Verdict::Continue`] goes to stderr.
@@ -74,7 +74,7 @@ impl Ruling {
         at_end: Circumstances,
     ) -> Ruling {
         use WorkOutcome::{Aborted, Failed, Interrupted, Returned};
-        let Circumstances { was_stopped, was_overdue, was_cut_off } = at_end;
+        let Circumstances { was_stopped, was_overdue, may_be_outage } = at_end;
         let (verdict, has_failed) = match (outcome, recipe, was_stopped) {
             (Aborted, ..) => (Verdict::Raise, false),
             (Returned, Recipe::Election, false) => (Verdict::Return, false),
@@ -85,7 +85,7 @@ impl Ruling {
             // just be a wrapped cancellation, and libraries wrap those in too many ways to recognize them.
             (Failed(_), Recipe::Shards, true) => (Verdict::Continue, true),
             _ if on_error == OnError::Retry => (Verdict::Report, true),
-            _ if was_cut_off => (Verdict::Continue, true),
+            _ if may_be_outage => (Verdict::Continue, true),
             _ => (Verdict::Raise, true),
         };
         Ruling { verdict, has_failed }

@@ -44,7 +44,7 @@ impl Bounds {
     }
 
     /// Clamps `result` to the bounds and the format's range. The two always overlap, because the default lies in both.
-    fn nearest(self, format: CounterFormat, result: i128) -> i128 {
+    fn saturate(self, format: CounterFormat, result: i128) -> i128 {
         let (least, greatest) = format.range().into_inner();
         result.min(self.max.min(greatest).into()).max(self.min.max(least).into())
     }
@@ -99,7 +99,7 @@ impl Change {
                 value.into()
             }
             Update::Add(delta) => i128::from(before) + i128::from(delta),
-            Update::AddSaturating(delta) => bounds.nearest(format, i128::from(before) + i128::from(delta)),
+            Update::AddSaturating(delta) => bounds.saturate(format, i128::from(before) + i128::from(delta)),
         };
         let checked = self.bounds.check_result(format, result);
         checked.or_else(|problem| bounds.check_result(format, result).or(Err(problem))).map(Some).map_err(

@@ -17,7 +17,7 @@ use std::sync::Arc;
 use super::change::{Change, CounterReply, Update};
 use super::{Counter, CounterFormat, Encoding};
 use crate::context::Context;
-use crate::counters::stripes::{LIVE, is_stripe, live_of, merge_stripes};
+use crate::counters::stripes::{LIVE, is_stripe, live_marker_path, merge_stripes};
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
 use crate::metrics::Instruments;
@@ -184,7 +184,7 @@ impl Deletion {
             return Ok(Attempt::IsDirectory);
         }
         if stays || names.len() > page_size(path) {
-            return self.reduce(link, if stays { &[] } else { &names }, pin.as_ref()).await;
+            return self.reduce_children(link, if stays { &[] } else { &names }, pin.as_ref()).await;
         }
         self.delete_all(link, &names, pin, &node).await
     }
@@ -203,7 +203,7 @@ impl Deletion {
         if !stripes.is_empty() {
             let stripes: Vec<_> = stripes.iter().map(String::as_str).collect();
             for (stripe, children) in stripes.iter().zip(link.children_of_all(&stripes).await) {
-                paths.extend(children?.iter().any(|name| name == LIVE).then(|| live_of(stripe)));
+                paths.extend(children?.iter().any(|name| name == LIVE).then(|| live_marker_path(stripe)));
             }
         }
         paths.extend(names.iter().map(|name| self.path.child(name)));
@@ -234,7 +234,7 @@ impl Deletion {
 
     /// Merges all stripes, and deletes the records among `names` (step 4). Keeps the marker children, which stop the server from
     /// deleting a container.
-    async fn reduce(
+    async fn reduce_children(
         &mut self,
         link: &Link,
         names: &[String],

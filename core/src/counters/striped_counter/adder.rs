@@ -138,7 +138,7 @@ impl Adder {
         pending.is_used = true;
         let due = Instant::now().checked_add(within);
         if pending.running {
-            self.make_due(&mut pending, due);
+            self.schedule_write(&mut pending, due);
         } else if pending.unwritten != 0 {
             (pending.running, pending.due) = (true, due);
             let (adder, running, instruments) = (self.clone(), context.clone(), instruments.clone());
@@ -170,7 +170,7 @@ impl Adder {
             Some(error) => Err(error),
             None if pending.running => {
                 pending.flushes.push(sender);
-                self.make_due(pending, Some(Instant::now()));
+                self.schedule_write(pending, Some(Instant::now()));
                 return answer;
             }
             None if pending.closed => Err(Error::closed()),
@@ -240,7 +240,7 @@ impl Adder {
     pub(super) fn flush_in_background(&self) {
         let mut pending = self.pending.lock();
         if pending.running {
-            self.make_due(&mut pending, Some(Instant::now()));
+            self.schedule_write(&mut pending, Some(Instant::now()));
         }
     }
 
@@ -253,7 +253,7 @@ impl Adder {
         self.pending.lock().writing = Some(name.to_owned());
     }
 
-    fn make_due(&self, pending: &mut Pending, at: Option<Instant>) {
+    fn schedule_write(&self, pending: &mut Pending, at: Option<Instant>) {
         if at.is_some_and(|at| pending.due.is_none_or(|due| at < due)) {
             pending.due = at;
             self.wake.notify_one();
@@ -344,7 +344,7 @@ impl Adder {
             }
             Some(_) => {
                 pending.unwritten += i128::from(delta);
-                self.make_due(&mut pending, Some(Instant::now() + RETRY_DELAY));
+                self.schedule_write(&mut pending, Some(Instant::now() + RETRY_DELAY));
             }
         }
         if let Err(error) = &outcome {

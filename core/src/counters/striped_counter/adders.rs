@@ -15,10 +15,10 @@ use crate::path::ZnodePath;
 use crate::session::Supervisor;
 
 /// How long a closing client may spend releasing its stripes, so that other clients can merge them.
-const FREE_TIMEOUT: Duration = Duration::from_secs(1);
+const FREE_STRIPES_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The number of stripes that are merged at the same time.
-const PARALLEL: usize = 500;
+const MAX_CONCURRENT_MERGES: usize = 500;
 
 /// The adders of one client. Idle ones without a handle are forgotten.
 #[derive(Debug)]
@@ -32,8 +32,8 @@ struct AddersByPath {
     closed: bool,
     /// A `BTreeMap`, so that the adders are flushed in a deterministic order.
     adders: BTreeMap<ZnodePath, Arc<Adder>>,
-    /// `true` while [`tidy`] runs.
-    is_tidied: bool,
+    /// `true` while [`merge_idle_stripes`] runs.
+    has_idle_merger: bool,
 }
 
 impl PerClient for Adders {
@@ -54,9 +54,10 @@ impl Adders {
         let mut shared = self.shared.lock();
         let closed = shared.closed;
         let adder = shared.adders.entry(path.clone()).or_insert_with(|| Adder::new(path, closed)).clone();
-        if !std::mem::replace(&mut shared.is_tidied, true) {
+        if !std::mem::replace(&mut shared.has_idle_merger, true) {
             let period = context.options().session_timeout * IDLE_TIMEOUTS / 2;
-            let _detached = context.spawn(tidy(self.shared.clone(), Arc::downgrade(context), period));
+            let _detached =
+                context.spawn(merge_idle_stripes(self.shared.clone(), Arc::downgrade(context), period));
         }
         adder
     }
@@ -69,11 +70,11 @@ impl Adders {
 }
 
 impl AddersByPath {
-    /// Drops the adders that have no handle and no remaining work. Returns `true` if none is left. The [`tidy`] task then exits,
-    /// and is restarted for the next adder.
+    /// Drops the adders that have no handle and no remaining work. Returns `true` if none is left. The [`merge_idle_stripes`]
+    /// task then exits, and is restarted for the next adder.
     fn forget_unused(&mut self) -> bool {
         self.adders.retain(|_, adder| Arc::strong_count(adder) > 1 || !adder.is_empty());
-        self.is_tidied = !self.adders.is_empty();
+        self.has_idle_merger = !self.adders.is_empty();
         self.adders.is_empty()
     }
 }
@@ -99,13 +100,13 @@ async fn free_stripes(
         adders.iter().flat_map(|adder| adder.take_stripes()).map(|stripe| stripe.live()).collect();
     if !live.is_empty() {
         // Ignore a timeout. A stripe that keeps its `live` child is merged an hour later.
-        let _bounded = tokio::time::timeout(FREE_TIMEOUT, delete(&supervisor, &live)).await;
+        let _bounded = tokio::time::timeout(FREE_STRIPES_TIMEOUT, delete(&supervisor, &live)).await;
     }
     cleanups.finish().await;
 }
 
 /// Periodically merges the stripes of idle counters and drops their adders, until none are left. Does not keep the client open.
-async fn tidy(shared: Arc<Mutex<AddersByPath>>, context: Weak<Context>, period: Duration) {
+async fn merge_idle_stripes(shared: Arc<Mutex<AddersByPath>>, context: Weak<Context>, period: Duration) {
     loop {
         tokio::time::sleep(period).await;
         let Some(context) = context.upgrade() else { return };
@@ -115,7 +116,7 @@ async fn tidy(shared: Arc<Mutex<AddersByPath>>, context: Weak<Context>, period: 
         if context.connected_now().is_ok() {
             let mut idle: Vec<_> = shared.lock().adders.values().cloned().collect();
             idle.retain(|adder| adder.give_up_idle_stripe());
-            for idle in idle.chunks(PARALLEL) {
+            for idle in idle.chunks(MAX_CONCURRENT_MERGES) {
                 join_all(idle.iter().map(|adder| adder.merge_given_up(&context))).await;
             }
         }

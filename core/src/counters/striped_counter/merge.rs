@@ -7,7 +7,7 @@ use tokio::task::JoinHandle;
 use super::adder::Adder;
 use super::sum::Snapshot;
 use crate::context::Context;
-use crate::counters::stripes::{is_left_behind, is_stripe, merge_page};
+use crate::counters::stripes::{is_abandoned_stripe, is_stripe, merge_page};
 use crate::ledger::{page_size, shuffled_children, spawn_cleanup};
 use crate::session::{BatchedLink, Entry, Fault, Link, Refusal};
 use crate::util::random;
@@ -15,7 +15,7 @@ use crate::util::random;
 impl Adder {
     /// Starts a task that merges the abandoned stripes in `snapshot`. Returns `None` if there are none, or the client is
     /// disconnected.
-    pub(super) fn merge_seen(
+    pub(super) fn merge_abandoned(
         self: &Arc<Self>,
         context: &Context,
         snapshot: &Snapshot,
@@ -74,6 +74,6 @@ impl Adder {
     /// Returns whether a stripe can be merged. Excludes the stripe that this client is writing, because it may be needed to
     /// resolve a lost response.
     fn may_merge(&self, name: &str, has_children: bool, mtime: i64, now: i64) -> bool {
-        is_left_behind(has_children, mtime, now) && !self.is_writing(name)
+        is_abandoned_stripe(has_children, mtime, now) && !self.is_writing(name)
     }
 }

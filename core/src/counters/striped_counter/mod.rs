@@ -263,7 +263,7 @@ impl StripedCounter {
                 let retry = deadline.retry();
                 let deadline = context.bounded(deadline);
                 let snapshot = deadline.answer(adder.snapshot(&context, retry)).await?;
-                if let Some(merge) = adder.merge_seen(&context, &snapshot) {
+                if let Some(merge) = adder.merge_abandoned(&context, &snapshot) {
                     // Ignore a timeout, since the sum is already known. The merge continues in the background.
                     let _merged = deadline.run(merge).await;
                 }

@@ -19,7 +19,7 @@ use super::adder::Adder;
 use super::sum::Part;
 use crate::context::Context;
 use crate::counters::counter::CounterFormat;
-use crate::counters::stripes::{PREFIX, live_of};
+use crate::counters::stripes::{PREFIX, live_marker_path};
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{KEEP, NodePin};
 use crate::op::{Op, Retry};
@@ -77,7 +77,7 @@ impl Adder {
             match &snapshot.base {
                 Some(base) if sum != 0 => {
                     if self.subtract(context, base, sum, is_sent).await? {
-                        let _detached = self.merge_seen(context, &snapshot);
+                        let _detached = self.merge_abandoned(context, &snapshot);
                         return Ok(sum);
                     }
                 }
@@ -116,7 +116,7 @@ impl Adder {
             Err(fault) => return Err(fault.into_error(&self.name())),
         };
         let receipt = self.path.child(&format!("{PREFIX}{}", uuids::random().simple()));
-        let (owner, zero) = (live_of(&receipt), CounterFormat::I64.encode(0));
+        let (owner, zero) = (live_marker_path(&receipt), CounterFormat::I64.encode(0));
         let create = |path, data| Write::Create { path, data, mode: NodeMode::Persistent };
         let rest = CounterFormat::I64.encode(rest);
         let subtract = Write::Set { path: self.path(), data: &rest, version: Some(base.version) };

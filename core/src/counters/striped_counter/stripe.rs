@@ -8,7 +8,7 @@ use super::adder::{Adder, Batch};
 use super::sum::Part;
 use crate::context::Context;
 use crate::counters::counter::CounterFormat;
-use crate::counters::stripes::{PREFIX, live_of, mark};
+use crate::counters::stripes::{PREFIX, add_markers, live_marker_path};
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{STRIPED, clean_up};
 use crate::op::Retry;
@@ -39,7 +39,7 @@ enum WriteOutcome {
 impl Stripe {
     /// Returns the path of the child that keeps a stripe from being merged.
     pub(super) fn live(&self) -> String {
-        live_of(self.path.as_str())
+        live_marker_path(self.path.as_str())
     }
 }
 
@@ -125,7 +125,7 @@ impl Adder {
             let lost = |fault: &Fault| matches!(fault, Fault::Unknown | Fault::Gone);
             // The lost write can no longer be applied if the stripe's version has changed, or if the quorum sync above was made
             // in the session that sent the write.
-            let cannot_come = |entry: &Entry| {
+            let cannot_apply_late = |entry: &Entry| {
                 written.is_ok() || entry.version != stripe.version || session.id() == sent_over
             };
             match entry {
@@ -134,7 +134,7 @@ impl Adder {
                 }
                 Err(fault) if lost(&fault) => session.wait_reconnect(&link).await,
                 Ok(entry) if entry.data == data => return Ok(WriteOutcome::Applied(entry.version)),
-                Ok(entry) if entry.data == unchanged && cannot_come(&entry) => {
+                Ok(entry) if entry.data == unchanged && cannot_apply_late(&entry) => {
                     return Ok(WriteOutcome::NotApplied(entry.version));
                 }
                 Ok(Entry { version, .. }) => {
@@ -167,7 +167,7 @@ impl Adder {
         // After a lost reply the same name is tried again, so that no second stripe is left behind.
         let name = self.next_name.lock().get_or_insert_with(new_name).clone();
         let path = self.path.join(&name);
-        let (live, zero) = (live_of(path.as_str()), CounterFormat::I64.encode(0));
+        let (live, zero) = (live_marker_path(path.as_str()), CounterFormat::I64.encode(0));
         let writes = [
             Write::Create { path: path.as_str(), data: &zero, mode: NodeMode::Persistent },
             Write::Create { path: &live, data: b"", mode: NodeMode::Persistent },
@@ -216,7 +216,7 @@ impl Adder {
     /// Writes 0 to an empty base node. The transaction also checks that `stripe` exists, so that it cannot write to a node that
     /// was deleted and recreated. For that to hold, `base` must have been read after `stripe` was created.
     async fn fill_base(&self, link: &Link, base: &Entry, stripe: &str) -> Result<(), Fault> {
-        mark(link, self.path()).await?;
+        add_markers(link, self.path()).await?;
         let zero = CounterFormat::I64.encode(0);
         let fill = Write::Set { path: self.path(), data: &zero, version: Some(base.version) };
         match link.multi(&[Write::Check { path: stripe }, fill]).await.map_err(|fault| fault.fault) {

@@ -18,7 +18,7 @@ use futures_util::future::{OptionFuture, join};
 use super::adder::Adder;
 use crate::context::Context;
 use crate::counters::counter::Encoding;
-use crate::counters::stripes::{is_left_behind, is_stripe};
+use crate::counters::stripes::{is_abandoned_stripe, is_stripe};
 use crate::error::{Error, ErrorCode, Result};
 use crate::format::{Format, Spelling};
 use crate::ledger::{KEEP, page_size};
@@ -141,7 +141,7 @@ impl Adder {
         // enough for other clients to merge during this read.
         let youngest = seen.values().map(|part| part.mtime).max().unwrap_or(0);
         let soon = youngest.saturating_add(KEEP.as_millis() as i64 / 2);
-        let may_change = |part: &Part| !is_left_behind(part.has_children, part.mtime, soon);
+        let may_change = |part: &Part| !is_abandoned_stripe(part.has_children, part.mtime, soon);
         let mut unread: Vec<_> = names.iter().filter(|name| seen.get(*name).is_none_or(may_change)).collect();
         unread.sort_by_cached_key(|name| Reverse(seen.get(*name).map_or(i64::MAX, |part| part.mtime)));
         let mut is_complete = true;

@@ -59,7 +59,7 @@ impl Window {
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the node has unexpired events that were recorded with a different window.
-    pub(super) fn count_own(&self, events: &Events, now: Moment) -> Result<u64> {
+    pub(super) fn checked_count(&self, events: &Events, now: Moment) -> Result<u64> {
         let Some((other, path)) = events.other.as_deref() else { return Ok(self.count(events, now)) };
         if other.count(events, now) == 0 {
             return Ok(0);
@@ -197,11 +197,11 @@ impl Model for Window {
     fn apply(&self, events: &mut Events, change: &Change, now: Moment) -> Result<(u64, bool)> {
         let n = match change {
             Change::Add(n) if *n > 0 => *n,
-            Change::Add(_) | Change::Count => return Ok((self.count_own(events, now)?, false)),
+            Change::Add(_) | Change::Count => return Ok((self.checked_count(events, now)?, false)),
             Change::Reset => return Ok((0, !std::mem::take(events).is_empty())),
         };
         if events.other.is_some() {
-            self.count_own(events, now)?;
+            self.checked_count(events, now)?;
             *events = Events::default();
         }
         // Prune expired buckets only as part of an add. They affect no result, so they are not worth a write of their own.

@@ -227,7 +227,7 @@ async fn count(
     }
     let session = context.session(retry).await?;
     if let Some(now) = context.server_time(&session) {
-        return window.count_own(&events, now);
+        return window.checked_count(&events, now);
     }
     // The leader's time is unknown, so send the count through the ledger, which fetches that time before it evaluates a request.
     let answer = ledger.request(context, Deadline::Never, Change::Count, |caller| caller)?;

@@ -7,7 +7,7 @@ use super::key::{Key, LastRead, NodeVersion};
 use super::local_lookups::{Loaded, LocalLock, LocalLookup, SharedValue};
 use super::record::Record;
 use super::tombstones::Tombstone;
-use super::{MissGuardState, Rules};
+use super::{AbsenceRules, MissGuardState};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Guard;
 use crate::op::{Deadline, Op, Retry};
@@ -16,7 +16,7 @@ use crate::util::time::{BootInstant, Instant};
 
 /// Extra lifetime for a tombstone, so that it outlasts its record even if the clocks drift. The tombstone expires by this
 /// machine's clock, but the record by the leader's.
-const MARGIN: Duration = Duration::from_secs(1);
+const TOMBSTONE_MARGIN: Duration = Duration::from_secs(1);
 
 /// The result of a load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,14 +48,14 @@ pub(super) struct HeldTurn {
     pub(super) local_lock: Option<LocalLock>,
     pub(super) local: LocalLookup,
     pub(super) key: Key,
-    pub(super) rules: Rules,
+    pub(super) rules: AbsenceRules,
     pub(super) load: Load,
     /// Whether to pass the loaded value to other tasks.
     pub(super) shares: bool,
 }
 
 /// The result of one request to record a miss.
-enum Recorded {
+enum RecordOutcome {
     Done(LastRead),
     /// The lock was lost, or the key was forgotten. The miss does not count.
     Void,
@@ -68,18 +68,18 @@ enum Recorded {
 impl HeldTurn {
     /// Gives up both locks so that other callers can load the key. The turn itself remains, so that it can still be concluded.
     /// The caller must await the returned ZooKeeper release first, and then drop the local lock.
-    pub(super) fn pass_on(&mut self) -> (Option<Op<()>>, Option<LocalLock>) {
+    pub(super) fn release_locks(&mut self) -> (Option<Op<()>>, Option<LocalLock>) {
         (self.guard.as_ref().map(Guard::release), self.local_lock.take())
     }
 
     /// Passes a value that was loaded to the tasks of this process that wait for the key.
     pub(super) fn share(&self, value: SharedValue) {
         if self.shares {
-            self.answer_others(Some(value));
+            self.share_with_waiters(Some(value));
         }
     }
 
-    fn answer_others(&self, value: Option<SharedValue>) {
+    fn share_with_waiters(&self, value: Option<SharedValue>) {
         let Load { version, started, .. } = self.load;
         let version = version.unwrap_or(NodeVersion::UNREACHABLE);
         self.local.share(Loaded { value, version, started, ended: Instant::now() });
@@ -118,12 +118,12 @@ impl HeldTurn {
     /// Records a miss (step 5).
     async fn missed(self) -> Result<()> {
         let (Some(guard), Some(version)) = (&self.guard, self.load.version) else {
-            self.answer_others(None);
+            self.share_with_waiters(None);
             return Ok(());
         };
         let session = guard.session().ok_or_else(Error::forked)?;
         let record = self.load.record.after_miss(self.load.began, self.rules);
-        let expires = self.load.started + self.rules.window.max(self.rules.hold) + MARGIN;
+        let expires = self.load.started + self.rules.window.max(self.rules.hold) + TOMBSTONE_MARGIN;
         let (context, node) = (&self.key.context, &self.key.node);
         let shared = context.shared::<MissGuardState>();
         let tombstones = &shared.tombstones;
@@ -132,19 +132,19 @@ impl HeldTurn {
             let Ok(link) = session.link().await else { return Ok(()) };
             let tombstone = tombstones.tombstone(context, &session, node, expires);
             match self.record(&link, guard.node(), version.version, &record, &tombstone).await? {
-                Recorded::Done(read) => {
+                RecordOutcome::Done(read) => {
                     tombstones.confirm(context, &session, node, tombstone, Some(true));
                     self.local.publish(&read);
                     return Ok(());
                 }
-                Recorded::Void => {
+                RecordOutcome::Void => {
                     tombstones.confirm(context, &session, node, tombstone, None);
                     return Ok(());
                 }
-                Recorded::TombstoneExists(exists) => {
+                RecordOutcome::TombstoneExists(exists) => {
                     tombstones.confirm(context, &session, node, tombstone, Some(exists));
                 }
-                Recorded::Unknown => session.wait_reconnect(&link).await,
+                RecordOutcome::Unknown => session.wait_reconnect(&link).await,
             }
         }
     }
@@ -156,7 +156,7 @@ impl HeldTurn {
         version: i32,
         record: &Record,
         tombstone: &Tombstone,
-    ) -> Result<Recorded> {
+    ) -> Result<RecordOutcome> {
         const LOCK: usize = 0;
         const NODE: usize = 1;
         const TOMBSTONE: usize = 2;
@@ -171,16 +171,18 @@ impl HeldTurn {
             Ok(written) => {
                 self.key.context.clock().note(link, &written, sent);
                 let read = read_after_write(requested_at, record, &written);
-                return Ok(read.map_or(Recorded::Void, Recorded::Done));
+                return Ok(read.map_or(RecordOutcome::Void, RecordOutcome::Done));
             }
             Err(fault) => fault,
         };
         match (fault.refusal(), &fault.fault) {
-            (Some((Refusal::NoNode, LOCK | NODE) | (Refusal::BadVersion, NODE)), _) => Ok(Recorded::Void),
-            (Some((Refusal::NoNode, TOMBSTONE)), _) => Ok(Recorded::TombstoneExists(false)),
-            (Some((Refusal::NodeExists, TOMBSTONE)), _) => Ok(Recorded::TombstoneExists(true)),
-            (_, Fault::Gone) => Ok(Recorded::Void),
-            (_, Fault::Unknown) => Ok(Recorded::Unknown),
+            (Some((Refusal::NoNode, LOCK | NODE) | (Refusal::BadVersion, NODE)), _) => {
+                Ok(RecordOutcome::Void)
+            }
+            (Some((Refusal::NoNode, TOMBSTONE)), _) => Ok(RecordOutcome::TombstoneExists(false)),
+            (Some((Refusal::NodeExists, TOMBSTONE)), _) => Ok(RecordOutcome::TombstoneExists(true)),
+            (_, Fault::Gone) => Ok(RecordOutcome::Void),
+            (_, Fault::Unknown) => Ok(RecordOutcome::Unknown),
             (_, fault) => Err(fault.clone().into_error(&format!("writing {}", self.key.path()))),
         }
     }

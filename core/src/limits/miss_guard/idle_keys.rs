@@ -4,9 +4,9 @@
 //! distinct keys can create them faster. So each client deletes as many as it uses:
 //!
 //! 1. A key is noted when its last lookup in this client ends, and when its tombstone is deleted.
-//! 2. Once [`BATCH`] keys are noted, those without children or an operator's ACL are deleted. The server refuses if a child was
-//!    created meanwhile. The delete is safe even if the node was recreated, since only another such container can replace it
-//!    (`session/link/containers.rs`).
+//! 2. Once [`DELETE_BATCH_SIZE`] keys are noted, those without children or an operator's ACL are deleted. The server refuses if a
+//!    child was created meanwhile. The delete is safe even if the node was recreated, since only another such container can
+//!    replace it (`session/link/containers.rs`).
 //! 3. A key that has children is noted again by the client whose child goes last.
 //! 4. The servers clean up the rest: the keys of an incomplete batch, and the keys whose delete was interrupted by a lost
 //!    connection.
@@ -25,10 +25,10 @@ use crate::runtime::Runtime;
 use crate::session::Supervisor;
 
 /// The number of keys that are deleted together. A client that keeps reusing fewer keys never deletes any.
-const BATCH: usize = 128;
+const DELETE_BATCH_SIZE: usize = 128;
 
 /// The delay before step 2, which lets the last lookups release their locks in the background.
-const PAUSE: Duration = Duration::from_millis(50);
+const DELETE_DELAY: Duration = Duration::from_millis(50);
 
 /// The keys that one client has used lately. It does not keep the client open.
 pub(super) struct IdleKeys {
@@ -47,7 +47,7 @@ impl IdleKeys {
     pub(super) fn note(&self, node: ZnodePath) {
         let mut nodes = self.nodes.lock();
         nodes.insert(node);
-        if nodes.len() >= BATCH {
+        if nodes.len() >= DELETE_BATCH_SIZE {
             let _detached = self.runtime.spawn(delete(self.supervisor.clone(), std::mem::take(&mut nodes)));
         }
     }
@@ -61,7 +61,7 @@ impl fmt::Debug for IdleKeys {
 
 /// Deletes the nodes that have no children and no operator's ACL (step 2).
 async fn delete(supervisor: Arc<Supervisor>, nodes: BTreeSet<ZnodePath>) {
-    tokio::time::sleep(PAUSE).await;
+    tokio::time::sleep(DELETE_DELAY).await;
     let Some(link) = supervisor.session_now().and_then(|session| session.linked_now()) else { return };
     // Read each node first, and delete it only if it has no children. Deletes are batched with other writes, and a refused delete
     // would cost those writes another round trip.

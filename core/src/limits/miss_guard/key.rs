@@ -8,8 +8,8 @@ use std::time::Duration;
 use futures_util::future::join;
 use sha2::{Digest, Sha256};
 
+use super::AbsenceRules;
 use super::MissGuardState;
-use super::Rules;
 use super::record::Record;
 use crate::context::Context;
 use crate::error::Result;
@@ -78,7 +78,7 @@ pub(super) struct Key {
 }
 
 impl Key {
-    pub(super) fn new(context: &Arc<Context>, path: &ZnodePath, key: &[u8], rules: Rules) -> Key {
+    pub(super) fn new(context: &Arc<Context>, path: &ZnodePath, key: &[u8], rules: AbsenceRules) -> Key {
         let tolerance = (rules.hold.as_micros() / TOLERANCE_DIVISOR) as i64;
         Key { context: context.clone(), node: path.join(&node_name(key)), tolerance }
     }

@@ -70,7 +70,7 @@ use idle_keys::IdleKeys;
 use key::Key;
 pub(crate) use key::{is_key, key_expiry};
 use local_lookups::LocalLookups;
-use options::{LoadOptions, Rules};
+use options::{AbsenceRules, LoadOptions};
 pub(crate) use record::has_misses;
 use search::Search;
 pub(crate) use tombstones::PREFIX as TOMBSTONE;
@@ -140,7 +140,7 @@ impl PerClient for MissGuardState {
 pub struct MissGuard {
     context: SharedContext,
     path: Result<ZnodePath>,
-    rules: Rules,
+    rules: AbsenceRules,
     loads: LoadOptions,
     instruments: Arc<Instruments>,
 }
@@ -207,7 +207,13 @@ pub enum SharedLookup {
 impl MissGuard {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> MissGuard {
         let instruments = context.instruments(Kind::MissGuard);
-        MissGuard { context, path, rules: Rules::default(), loads: LoadOptions::default(), instruments }
+        MissGuard {
+            context,
+            path,
+            rules: AbsenceRules::default(),
+            loads: LoadOptions::default(),
+            instruments,
+        }
     }
 
     /// Sets the guard's label in metrics, as for [`Mutex::name`](crate::Mutex::name).
@@ -277,11 +283,13 @@ impl MissGuard {
     /// # }
     /// ```
     pub fn begin(&self, key: impl AsRef<[u8]>) -> Op<Lookup> {
-        self.search(key.as_ref(), LoadOptions { takes: false, ..self.loads.clone() }, |lookup| match lookup {
-            SharedLookup::Absent => Ok(Lookup::Absent),
-            SharedLookup::Load(turn) => Ok(Lookup::Load(turn)),
-            SharedLookup::Loaded(_) => {
-                Err(Error::internal("a value was shared with a caller that takes none"))
+        self.search(key.as_ref(), LoadOptions { accepts_shared: false, ..self.loads.clone() }, |lookup| {
+            match lookup {
+                SharedLookup::Absent => Ok(Lookup::Absent),
+                SharedLookup::Load(turn) => Ok(Lookup::Load(turn)),
+                SharedLookup::Loaded(_) => {
+                    Err(Error::internal("a value was shared with a caller that takes none"))
+                }
             }
         })
     }
@@ -312,7 +320,10 @@ impl MissGuard {
                 let search = Search::new(key.clone(), rules, options.clone(), deadline.retry()).run(deadline);
                 let lookup = match options.on_unreachable {
                     OnUnreachable::Raise => search.await,
-                    _ => offline::search_or_choose(key, rules, options, deadline, &instruments, search).await,
+                    _ => {
+                        offline::search_or_fall_back(key, rules, options, deadline, &instruments, search)
+                            .await
+                    }
                 };
                 instruments.count_decision(Decision::of(&lookup, |it| matches!(it, SharedLookup::Load(_))));
                 convert(lookup?)

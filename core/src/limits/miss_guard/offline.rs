@@ -8,7 +8,7 @@ use std::future::Future;
 use super::held_turn::{HeldTurn, Load};
 use super::key::{Key, LastRead, NodeVersion};
 use super::local_lookups::LocalAnswer;
-use super::options::{LoadOptions, Rules};
+use super::options::{AbsenceRules, LoadOptions};
 use super::record::Record;
 use super::turn::LoadTurn;
 use super::{MissGuardState, SharedLookup};
@@ -21,9 +21,9 @@ use crate::session::Moment;
 use crate::util::time::Instant;
 
 /// Returns the result of `search`. If no server can be reached, returns the fallback that `on_unreachable` selects.
-pub(super) async fn search_or_choose(
+pub(super) async fn search_or_fall_back(
     key: Key,
-    rules: Rules,
+    rules: AbsenceRules,
     options: LoadOptions,
     deadline: Deadline,
     instruments: &Instruments,
@@ -46,7 +46,7 @@ pub(super) async fn search_or_choose(
             note_degraded(instruments, directory_of(key.node.as_str()), choice == OnUnreachable::Allow);
             match choice {
                 OnUnreachable::Deny => Ok(SharedLookup::Absent),
-                _ => begin_alone(key, rules, options, deadline).await,
+                _ => begin_offline(key, rules, options, deadline).await,
             }
         }
         (outcome, _) => outcome,
@@ -55,9 +55,9 @@ pub(super) async fn search_or_choose(
 
 /// Looks up the key without a server. Waits for any other task of this client that is loading the key, and returns that task's
 /// result. If there is none, returns a turn to load that excludes only local tasks.
-async fn begin_alone(
+async fn begin_offline(
     key: Key,
-    rules: Rules,
+    rules: AbsenceRules,
     options: LoadOptions,
     deadline: Deadline,
 ) -> Result<SharedLookup> {
@@ -69,7 +69,7 @@ async fn begin_alone(
     // With a timeout of 0, don't wait for other tasks. A caller that does not get the lock in time loads without it.
     let answer = match deadline.is_once() {
         true => local.try_lock().map(LocalAnswer::Lock),
-        false => deadline.run(local.lock(&since, options.takes)).await,
+        false => deadline.run(local.lock(&since, options.accepts_shared)).await,
     };
     let local_lock = match answer {
         Some(LocalAnswer::Missed) => return Ok(SharedLookup::Absent),

@@ -10,7 +10,7 @@ use crate::ranges;
 
 /// The options that decide when a key counts as absent.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Rules {
+pub(super) struct AbsenceRules {
     pub(super) threshold: u32,
     pub(super) window: Duration,
     pub(super) hold: Duration,
@@ -22,7 +22,7 @@ pub(super) struct LoadOptions {
     /// Whether to pass a loaded value to other callers of this client.
     pub(super) share: bool,
     /// Whether to accept a value that another caller of this client has loaded.
-    pub(super) takes: bool,
+    pub(super) accepts_shared: bool,
     /// The time after which other callers may load a key that is still being loaded.
     pub(super) timeout: Duration,
     pub(super) on_unreachable: OnUnreachable,
@@ -30,9 +30,9 @@ pub(super) struct LoadOptions {
     pub(super) within: Vec<u64>,
 }
 
-impl Default for Rules {
-    fn default() -> Rules {
-        Rules { threshold: defaults::THRESHOLD, window: defaults::WINDOW, hold: defaults::HOLD }
+impl Default for AbsenceRules {
+    fn default() -> AbsenceRules {
+        AbsenceRules { threshold: defaults::THRESHOLD, window: defaults::WINDOW, hold: defaults::HOLD }
     }
 }
 
@@ -40,7 +40,7 @@ impl Default for LoadOptions {
     fn default() -> LoadOptions {
         LoadOptions {
             share: defaults::SHARE,
-            takes: true,
+            accepts_shared: true,
             timeout: defaults::LOAD_TIMEOUT,
             on_unreachable: OnUnreachable::Raise,
             within: Vec::new(),
@@ -108,7 +108,7 @@ impl MissGuard {
     /// ```
     #[must_use]
     pub fn share(mut self, share: bool) -> MissGuard {
-        (self.loads.share, self.loads.takes) = (share, share);
+        (self.loads.share, self.loads.accepts_shared) = (share, share);
         self
     }
 

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
-use super::Rules;
+use super::AbsenceRules;
 use super::record::{KeyState, Record, has_misses};
 use crate::error::Result;
 use crate::ledger::property::NOW;
 
-const RULES: Rules = Rules { threshold: 2, window: Duration::from_secs(10), hold: Duration::from_millis(1) };
+const RULES: AbsenceRules =
+    AbsenceRules { threshold: 2, window: Duration::from_secs(10), hold: Duration::from_millis(1) };
 
 pub(crate) fn samples() -> Vec<Vec<u8>> {
     let once = Record::default().after_miss(NOW, RULES);
@@ -19,7 +20,7 @@ pub(crate) fn check(data: &[u8]) -> Result<()> {
     assert_eq!(has_misses(data), !record.is_empty());
     for record in [record.after_miss(NOW, RULES), record] {
         assert_eq!(Record::decode("/a", &record.encode()).expect("read again"), record);
-        if let KeyState::Soon(wait) = record.state(NOW) {
+        if let KeyState::Uncertain(wait) = record.state(NOW) {
             assert!(wait <= Duration::from_secs(25 * 3600), "a lookup would wait for {wait:?}");
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::Rules;
+use super::AbsenceRules;
 use crate::error::Result;
 use crate::format::{Format, Spelling};
 use crate::session::Moment;
@@ -34,7 +34,7 @@ pub(super) enum KeyState {
     /// The key is answered absent.
     Absent,
     /// The leader's time is too uncertain to tell whether the key still counts as absent. After this long, it certainly does not.
-    Soon(Duration),
+    Uncertain(Duration),
     /// The key may be loaded.
     Open,
 }
@@ -50,7 +50,7 @@ impl Record {
     }
 
     /// Returns the record after one more miss, of a load that began at `began`.
-    pub(super) fn after_miss(&self, began: Moment, rules: Rules) -> Record {
+    pub(super) fn after_miss(&self, began: Moment, rules: AbsenceRules) -> Record {
         let (window, hold) = (rules.window.as_micros() as i64, rules.hold.as_micros() as i64);
         // Clamp misses in the future to now. They occur only if a new leader's clock is behind.
         let before = self.misses.iter().map(|miss| (*miss).min(began.latest));
@@ -72,7 +72,7 @@ impl Record {
             Some(hold) if hold.until.latest.abs_diff(hold.until.earliest) > MAX_UNCERTAINTY => KeyState::Open,
             Some(hold) if now.earliest < hold.until.latest => {
                 let wait = hold.until.latest.saturating_sub(now.earliest);
-                KeyState::Soon(Duration::from_micros(wait as u64))
+                KeyState::Uncertain(Duration::from_micros(wait as u64))
             }
             _ => KeyState::Open,
         }
@@ -129,14 +129,14 @@ mod tests {
     use crate::error::ErrorCode;
 
     const MS: i64 = 1000;
-    const RULES: Rules =
-        Rules { threshold: 3, window: Duration::from_millis(600), hold: Duration::from_millis(300) };
+    const RULES: AbsenceRules =
+        AbsenceRules { threshold: 3, window: Duration::from_millis(600), hold: Duration::from_millis(300) };
 
     fn exactly(ms: i64) -> Moment {
         Moment { earliest: ms * MS, latest: ms * MS }
     }
 
-    fn after(misses: &[i64], rules: Rules) -> Record {
+    fn after(misses: &[i64], rules: AbsenceRules) -> Record {
         misses.iter().fold(Record::default(), |record, ms| record.after_miss(exactly(*ms), rules))
     }
 
@@ -152,23 +152,26 @@ mod tests {
         // The misses before the hold still count after it.
         assert_eq!(held.after_miss(exactly(1899), RULES).state(exactly(2198)), KeyState::Open);
         assert_eq!(after(&[1000, 1100, 1200, 1500], RULES).state(exactly(1799)), KeyState::Absent);
-        let one = Rules { threshold: 1, ..RULES };
+        let one = AbsenceRules { threshold: 1, ..RULES };
         assert_eq!(after(&[1000], one).state(exactly(1001)), KeyState::Absent);
     }
 
     #[test]
     fn uncertain_times_neither_extend_a_hold_nor_allow_an_early_load() {
-        let one = Rules { threshold: 1, ..RULES };
+        let one = AbsenceRules { threshold: 1, ..RULES };
         let began = Moment { earliest: 1000 * MS, latest: 1010 * MS };
         let record = Record::default().after_miss(began, one);
         let between =
             |earliest, latest| record.state(Moment { earliest: earliest * MS, latest: latest * MS });
         assert_eq!(between(1280, 1299), KeyState::Absent);
-        assert_eq!(between(1280, 1300), KeyState::Soon(Duration::from_millis(30)));
-        assert_eq!(between(1309, 1330), KeyState::Soon(Duration::from_millis(1)));
+        assert_eq!(between(1280, 1300), KeyState::Uncertain(Duration::from_millis(30)));
+        assert_eq!(between(1309, 1330), KeyState::Uncertain(Duration::from_millis(1)));
         assert_eq!(between(1310, 1330), KeyState::Open);
         assert_eq!(between(900, 999), KeyState::Open, "the clock is behind");
-        assert_eq!(record.state(Moment::UNKNOWN), KeyState::Soon(Duration::from_micros(i64::MAX as u64)));
+        assert_eq!(
+            record.state(Moment::UNKNOWN),
+            KeyState::Uncertain(Duration::from_micros(i64::MAX as u64))
+        );
     }
 
     /// Clients that know the time only to a few milliseconds, checked against the exact times.
@@ -176,7 +179,7 @@ mod tests {
     fn no_hold_is_too_long_and_no_load_too_early() {
         let mut random = fastrand::Rng::with_seed(7);
         for round in 0..300 {
-            let rules = Rules {
+            let rules = AbsenceRules {
                 threshold: random.u32(1..5),
                 window: Duration::from_millis(random.u64(300..900)),
                 hold: Duration::from_millis(random.u64(1..300)),
@@ -190,7 +193,7 @@ mod tests {
                 record = Record::decode("/r", &record.encode()).unwrap();
                 match record.state(known) {
                     KeyState::Absent => assert!(now < loads.last().unwrap() + hold, "{round}: held too long"),
-                    KeyState::Soon(wait) => {
+                    KeyState::Uncertain(wait) => {
                         assert!(wait <= Duration::from_millis(80));
                         let later = now + wait.as_micros() as i64;
                         assert!(later >= loads.last().unwrap() + hold);
@@ -212,7 +215,7 @@ mod tests {
     fn exact_times_agree_with_a_count_over_the_whole_history() {
         let mut random = fastrand::Rng::with_seed(8);
         for _ in 0..300 {
-            let rules = Rules {
+            let rules = AbsenceRules {
                 threshold: random.u32(1..6),
                 window: Duration::from_millis(random.u64(1..1000)),
                 hold: Duration::from_millis(random.u64(1..1000)),

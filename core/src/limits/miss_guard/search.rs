@@ -11,7 +11,7 @@ use super::key::{Key, LastRead};
 use super::local_lookups::{LocalAnswer, LocalLock, LocalLookup};
 use super::record::KeyState;
 use super::turn::LoadTurn;
-use super::{LoadOptions, MissGuardState, Rules, SharedLookup};
+use super::{AbsenceRules, LoadOptions, MissGuardState, SharedLookup};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::{self, Attempt, LEAVE_LIMIT};
 use crate::locks::guard::Guard;
@@ -25,7 +25,7 @@ use crate::util::time::Instant;
 /// One caller's lookup. Dropping it leaves the queue, in the background.
 pub(super) struct Search {
     key: Key,
-    rules: Rules,
+    rules: AbsenceRules,
     options: LoadOptions,
     /// `Never` if the lookup does not wait for others or for a connection.
     retry: Retry,
@@ -37,7 +37,7 @@ pub(super) struct Search {
 }
 
 impl Search {
-    pub(super) fn new(key: Key, rules: Rules, options: LoadOptions, retry: Retry) -> Search {
+    pub(super) fn new(key: Key, rules: AbsenceRules, options: LoadOptions, retry: Retry) -> Search {
         let behind = Arc::new(Notify::new());
         let attempt = LockAttempt::new(key.context.clone(), key.node.clone(), Scheme::Curator, Kind::Load);
         let others = behind.clone();
@@ -81,7 +81,7 @@ impl Search {
         self.wait_reason = Some(WaitReason::contended("another task of this client is looking it up"));
         let local_lock = match self.retry.is_never() {
             true => local.try_lock().ok_or_else(|| self.timed_out())?,
-            false => match local.lock(&first_read, self.options.takes).await {
+            false => match local.lock(&first_read, self.options.accepts_shared).await {
                 LocalAnswer::Lock(lock) => lock,
                 LocalAnswer::Missed => return Ok(SharedLookup::Absent),
                 LocalAnswer::Loaded(value) => return Ok(SharedLookup::Loaded(value)),
@@ -157,7 +157,7 @@ impl Search {
             let Some(began) = self.key.time() else { continue };
             match read.record.state(began) {
                 KeyState::Absent => return Ok(Decision::Absent),
-                KeyState::Soon(wait) => tokio::time::sleep(wait).await,
+                KeyState::Uncertain(wait) => tokio::time::sleep(wait).await,
                 KeyState::Open => {
                     let record = read.record;
                     return Ok(Decision::Load(Load { version, record, began, started: Instant::now() }));

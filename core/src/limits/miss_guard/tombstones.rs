@@ -38,12 +38,12 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 /// The tombstones of one client.
 #[derive(Debug)]
 pub(super) struct Tombstones {
-    list: Mutex<List>,
+    list: Mutex<TombstoneList>,
     idle_keys: Arc<IdleKeys>,
 }
 
 #[derive(Debug, Default)]
-struct List {
+struct TombstoneList {
     session: i64,
     /// Keyed by the path of the key's node.
     tombstones: BTreeMap<ZnodePath, Tombstone>,
@@ -91,7 +91,7 @@ impl Tombstones {
     ) -> Tombstone {
         let mut list = self.list.lock();
         if list.session != session.id() {
-            *list = List { session: session.id(), ..List::default() };
+            *list = TombstoneList { session: session.id(), ..TombstoneList::default() };
         }
         if let Some(tombstone) = list.remove(node) {
             let tombstone = Tombstone { expires: tombstone.expires.max(expires), ..tombstone };
@@ -176,7 +176,7 @@ impl Tombstones {
     }
 }
 
-impl List {
+impl TombstoneList {
     fn insert(&mut self, tombstone: Tombstone) {
         self.bytes += tombstone.bytes;
         self.expiries.insert((tombstone.expires, tombstone.key.clone()));

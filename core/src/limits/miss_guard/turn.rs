@@ -54,7 +54,7 @@ type Held = Mutex<Option<Box<HeldTurn>>>;
 
 /// Whether the call fails, or only logs a warning, if the servers do not confirm the result of a load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Unconfirmed {
+enum OnUnconfirmed {
     Fails,
     IsLogged,
 }
@@ -64,7 +64,7 @@ impl LoadTurn {
     pub(super) fn new(held: HeldTurn, limit: Duration) -> LoadTurn {
         let runtime = held.key.context.runtime().clone();
         let held = Arc::new(Mutex::new(Some(Box::new(held))));
-        let _limit = spawned(&runtime, pass_on_after(limit, Arc::downgrade(&held)));
+        let _limit = spawned(&runtime, release_locks_after(limit, Arc::downgrade(&held)));
         LoadTurn { turn: ProcessBound::new(Turn { held, _limit }) }
     }
 
@@ -134,7 +134,7 @@ impl LoadTurn {
     /// # }
     /// ```
     pub fn report(&self, found: bool) -> Op<()> {
-        self.conclude(if found { Verdict::Found } else { Verdict::Missed }, Unconfirmed::IsLogged)
+        self.conclude(if found { Verdict::Found } else { Verdict::Missed }, OnUnconfirmed::IsLogged)
     }
 
     /// Reports that the load found the key: forgets its misses, and releases the turn. One round trip, or none if there was
@@ -159,7 +159,7 @@ impl LoadTurn {
     /// # Ok(()) }
     /// ```
     pub fn found(&self) -> Op<()> {
-        self.conclude(Verdict::Found, Unconfirmed::Fails)
+        self.conclude(Verdict::Found, OnUnconfirmed::Fails)
     }
 
     /// Reports that the load did not find the key: records a miss, answers all callers that wait for it, and releases the turn.
@@ -183,7 +183,7 @@ impl LoadTurn {
     /// # Ok(()) }
     /// ```
     pub fn missed(&self) -> Op<()> {
-        self.conclude(Verdict::Missed, Unconfirmed::Fails)
+        self.conclude(Verdict::Missed, OnUnconfirmed::Fails)
     }
 
     /// Ends the turn without a verdict, as dropping it does. Without effect if it has already ended.
@@ -202,7 +202,7 @@ impl LoadTurn {
 
     /// Ends the turn and records the load's result. The write runs in a separate task, so that cancelling the call cannot release
     /// the key's lock before the write is known to be applied.
-    fn conclude(&self, verdict: Verdict, unconfirmed: Unconfirmed) -> Op<()> {
+    fn conclude(&self, verdict: Verdict, unconfirmed: OnUnconfirmed) -> Op<()> {
         Op::attempt(|| {
             let held = self.turn.get()?.held.lock().take().ok_or_else(|| {
                 let message = "turn: its verdict has already been given; begin a new turn";
@@ -214,7 +214,7 @@ impl LoadTurn {
                 let held = held.into_inner().ok_or_else(Error::forked)?;
                 let path = held.key.path().to_owned();
                 match (held.conclude(verdict, unconfirmed.wait_until(deadline)).await, unconfirmed) {
-                    (Err(error), Unconfirmed::IsLogged) => {
+                    (Err(error), OnUnconfirmed::IsLogged) => {
                         tracing::warn!(node = path, ?verdict, %error, "could not report the result of a load");
                         Ok(())
                     }
@@ -225,24 +225,26 @@ impl LoadTurn {
     }
 }
 
-impl Unconfirmed {
+impl OnUnconfirmed {
     /// Returns how long a call with this deadline waits for the servers to confirm.
     fn wait_until(self, deadline: Deadline) -> Deadline {
         let limit = Instant::now() + REPORT_LIMIT;
         match (self, deadline.once_within(ONE_ANSWER)) {
-            (Unconfirmed::IsLogged, Deadline::At(at)) => Deadline::At(at.min(limit)),
-            (Unconfirmed::IsLogged, _) => Deadline::At(limit),
-            (Unconfirmed::Fails, deadline) => deadline,
+            (OnUnconfirmed::IsLogged, Deadline::At(at)) => Deadline::At(at.min(limit)),
+            (OnUnconfirmed::IsLogged, _) => Deadline::At(limit),
+            (OnUnconfirmed::Fails, deadline) => deadline,
         }
     }
 }
 
 /// After `limit`, releases the turn's locks so that the next caller can load the key. The slow caller can still conclude its
 /// turn.
-async fn pass_on_after(limit: Duration, held: Weak<Held>) -> Result<()> {
+async fn release_locks_after(limit: Duration, held: Weak<Held>) -> Result<()> {
     tokio::time::sleep(limit).await;
     let Some(held) = held.upgrade() else { return Ok(()) };
-    let Some((release, local_lock)) = held.lock().as_mut().map(|held| held.pass_on()) else { return Ok(()) };
+    let Some((release, local_lock)) = held.lock().as_mut().map(|held| held.release_locks()) else {
+        return Ok(());
+    };
     tracing::warn!(?limit, "a load takes too long; other callers may load the key");
     if let Some(release) = release {
         release.await?;

@@ -16,7 +16,7 @@ use crate::locks::acquire::{try_once, try_while_connected};
 use crate::op::{Answer, Deadline, answered, spawned};
 
 /// A timeout is blamed on the server if a request has been pending for this long, or for half of the call's budget.
-const OVERDUE: Duration = Duration::from_secs(1);
+const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(1);
 
 pub(super) fn peek(
     driver: Arc<Driver>,
@@ -31,7 +31,7 @@ pub(super) fn peek(
         return Ok(answered(Ok(decision)));
     }
     choice.check_reachable(context)?;
-    let seen = tried(context.clone(), deadline, choice, driver.read(context, limit)?);
+    let seen = bound_single_try(context.clone(), deadline, choice, driver.read(context, limit)?);
     let given = context.clone();
     Ok(then(context, seen, move |seen| match seen {
         // Report `CONNECTION_LOST` instead of `INDETERMINATE`. A peek acquires no permits and writes only to renew this client's
@@ -50,11 +50,11 @@ pub(super) fn try_acquire(
 ) -> Result<Answer<bool>> {
     let (answer, verdict) = oneshot::channel();
     let waits = driver.enter(&context, permits, WaitLimit::None, choice, Caller::Trying(answer))?;
-    Ok(if waits { tried(context, deadline, choice, verdict) } else { verdict })
+    Ok(if waits { bound_single_try(context, deadline, choice, verdict) } else { verdict })
 }
 
 /// Returns the answer to a call that tries once, or an error if there is none in time or the connection is lost.
-pub(super) fn tried<T: Send + 'static>(
+pub(super) fn bound_single_try<T: Send + 'static>(
     context: Arc<Context>,
     deadline: Deadline,
     choice: OnUnreachable,
@@ -90,7 +90,7 @@ pub(super) fn while_reachable<T: Send + 'static>(context: Arc<Context>, verdict:
 
 /// Returns the error for an acquire that has waited for its whole timeout, `budget`. If the error is `CONNECTION_LOST`,
 /// [`OnUnreachable::apply`] later turns it into a grant or a denial.
-pub(super) fn at_deadline(
+pub(super) fn deadline_error(
     driver: &Driver,
     context: &Context,
     permits: u64,
@@ -105,7 +105,8 @@ pub(super) fn at_deadline(
     // Blame the server only if the request has been pending for long and the link is waiting for a response. Neither is enough
     // alone: a busy limiter nearly always waits for some response, and under contention a request stays pending while it backs
     // off.
-    let is_silent = driver.has_asked_for((budget / 2).min(OVERDUE)) && link.awaits_response();
+    let is_silent =
+        driver.has_request_older_than((budget / 2).min(UNRESPONSIVE_AFTER)) && link.awaits_response();
     match choice {
         _ if !is_silent => timed_out(driver.retry_after(context, permits)),
         OnUnreachable::Deny => no_server(),

@@ -55,7 +55,7 @@ use crate::ranges;
 use crate::stats::{Recorder, WaitStats};
 use crate::util::time::Instant;
 
-use answers::{at_deadline, no_response, peek, tried, try_acquire, while_reachable};
+use answers::{bound_single_try, deadline_error, no_response, peek, try_acquire, while_reachable};
 pub use decision::Decision;
 use local::{Caller, Driver, Drivers, Recipient};
 pub use permit_reservation::PermitReservation;
@@ -219,7 +219,7 @@ impl RateLimiter {
     /// ```
     pub fn check(&self, permits: u64) -> Op<Decision> {
         let choice = self.on_unreachable;
-        self.limit(permits, self.undecided(), move |driver, context, deadline| {
+        self.limit(permits, self.fallback_decision(), move |driver, context, deadline| {
             let tried = try_acquire(&driver, context.clone(), permits, deadline, choice)?;
             let given = context.clone();
             Ok(then(&context, tried, move |allowed| Ok(driver.decision(&given, permits, allowed?))))
@@ -245,7 +245,7 @@ impl RateLimiter {
     /// # Ok(()) }
     /// ```
     pub fn peek(&self, permits: u64) -> Op<Decision> {
-        let (choice, undecided) = (self.on_unreachable, self.degraded(self.undecided()));
+        let (choice, undecided) = (self.on_unreachable, self.degraded(self.fallback_decision()));
         self.start(permits, move |driver, context, deadline, limit| {
             choice.apply(&context, peek(driver, &context, permits, deadline, choice, limit), undecided)
         })
@@ -306,7 +306,7 @@ impl RateLimiter {
     pub fn acquire(&self, permits: u64) -> Op<()> {
         let otherwise = |allowed| if allowed { Ok(()) } else { Err(no_response()) };
         self.limit(permits, otherwise, self.waiter(permits, Recipient::Acquire))
-            .counted(&self.instruments, self.wait_count())
+            .counted(&self.instruments, self.wait_outcome_counter())
     }
 
     /// Returns the durations of the waits in [`acquire`](RateLimiter::acquire), of this handle and its clones. Costs no round trip.
@@ -347,10 +347,10 @@ impl RateLimiter {
             }
             let given = context.clone();
             let verdict = match deadline {
-                Deadline::Once => return Ok(tried(context, deadline, choice, verdict)),
+                Deadline::Once => return Ok(bound_single_try(context, deadline, choice, verdict)),
                 Deadline::Never | Deadline::At(_) => deadline.race(context.runtime(), verdict, move || {
                     waits.timeout(budget);
-                    at_deadline(&driver, &given, permits, budget, choice)
+                    deadline_error(&driver, &given, permits, budget, choice)
                 }),
             };
             Ok(match choice {
@@ -361,7 +361,7 @@ impl RateLimiter {
     }
 
     /// Returns the function that counts the outcome of a wait for permits.
-    fn wait_count<T>(&self) -> fn(&Instruments, &Result<T>) {
+    fn wait_outcome_counter<T>(&self) -> fn(&Instruments, &Result<T>) {
         match self.on_unreachable {
             OnUnreachable::Deny => |counts, outcome| count_acquire(counts, outcome, true),
             OnUnreachable::Raise | OnUnreachable::Allow => {
@@ -379,7 +379,7 @@ impl RateLimiter {
     }
 
     /// Returns a function that builds the degraded [`Decision`] that the caller gets when no server responds.
-    fn undecided(&self) -> impl FnOnce(bool) -> Result<Decision> + Send + 'static {
+    fn fallback_decision(&self) -> impl FnOnce(bool) -> Result<Decision> + Send + 'static {
         let parts = self.parts.clone();
         move |allowed| Ok(Decision { degraded: true, ..Decision::unknown(allowed, &parts?.1) })
     }

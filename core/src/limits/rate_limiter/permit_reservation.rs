@@ -68,7 +68,7 @@ impl RateLimiter {
             let granted = limiter.on_unreachable.apply(&context, granted, otherwise)?;
             Ok(then(&context, granted, move |grant| Ok(PermitReservation::new(limiter, permits, grant?))))
         })
-        .counted(&self.instruments, self.wait_count())
+        .counted(&self.instruments, self.wait_outcome_counter())
     }
 }
 

@@ -48,7 +48,7 @@ impl Guard {
     /// `FORKED` in a child of fork().
     #[doc(hidden)]
     pub fn relay_loss(&self, callback: impl FnOnce(Loss) + Send + 'static) -> Result<()> {
-        self.handle_loss(self.keep_nodes(None)?, callback)
+        self.handle_loss(self.new_loss_handler(None)?, callback)
     }
 
     /// Like [`loss`](Guard::loss), but never turns a lapse of the lease into a loss. For a binding's own bookkeeping.
@@ -80,7 +80,7 @@ impl Guard {
             callback(loss);
             drop(handler);
         };
-        self.on_first(handle, Hold::on_lost)
+        self.register_once(handle, Hold::on_lost)
     }
 
     /// Registers a [`LossHandler`].
@@ -89,7 +89,7 @@ impl Guard {
     /// `FORKED` in a child of fork().
     #[doc(hidden)]
     pub fn loss_handler(&self) -> Result<LossHandler> {
-        self.keep_nodes(Some(current_owners().into()))
+        self.new_loss_handler(Some(current_owners().into()))
     }
 
     /// Records that a block, such as Python's `with`, runs under the lock until the guard is released. Closing the client does
@@ -106,7 +106,7 @@ impl Guard {
         note_failed_check(self.holds(), &current_owners());
     }
 
-    fn keep_nodes(&self, listener: Option<Listener>) -> Result<LossHandler> {
+    fn new_loss_handler(&self, listener: Option<Listener>) -> Result<LossHandler> {
         let holds = &self.state.get()?.holds;
         let nodes: Vec<_> = holds.iter().map(|hold| hold.held_node().clone()).collect();
         nodes.iter().for_each(|node| node.loss_handlers().add());

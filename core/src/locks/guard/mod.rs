@@ -126,7 +126,7 @@ impl Guard {
     }
 
     /// Returns whether the nodes of a [provisional](Guard::set_provisional) guard still exist, as far as is known.
-    pub(crate) fn keeps_place(&self) -> bool {
+    pub(crate) fn nodes_still_exist(&self) -> bool {
         self.holds().iter().all(|hold| hold.check_state().is_ok() && !hold.held_node().session().is_gone())
     }
 
@@ -440,11 +440,11 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn on_revoke(&self, callback: impl FnOnce() + Send + 'static) -> Result<()> {
-        self.on_first(|()| callback(), Hold::on_revoke)
+        self.register_once(|()| callback(), Hold::on_revoke)
     }
 
     /// Registers `callback` with every hold, and calls it only for the first hold that fires.
-    fn on_first<E: 'static>(
+    fn register_once<E: 'static>(
         &self,
         callback: impl FnOnce(E) + Send + 'static,
         register: impl Fn(&Hold, Callback<E>),

@@ -47,14 +47,14 @@ impl Linger {
 
 impl LocalQueue {
     /// Keeps the lock idle in this client for at most `time` (step 1). Returns `false` if it must be released instead.
-    pub(super) fn keep(
+    pub(super) fn start_linger(
         self: &Arc<LocalQueue>,
         context: &Arc<Context>,
         held_node: &Arc<HeldNode>,
         time: Duration,
     ) -> bool {
         let mut state = self.state.lock();
-        let is_wanted = state.linger.is_over || state.waiters.any_waits() || held_node.is_revoke_requested();
+        let is_wanted = state.linger.is_over || state.waiters.has_waiter() || held_node.is_revoke_requested();
         if time.is_zero() || is_wanted || !held_node.is_certain() {
             return false;
         }

@@ -69,7 +69,7 @@ impl LocalQueues {
             identity,
             state: Mutex::default(),
             waiter_left: Notify::new(),
-            left_server: Notify::new(),
+            left_server_queue: Notify::new(),
             became_idle: Notify::new(),
             handovers: AtomicU32::new(0),
             admission: OnceLock::new(),
@@ -108,7 +108,7 @@ pub(crate) struct LocalQueue {
     /// Notified when a waiter has timed out.
     waiter_left: Notify,
     /// Notified when this client's node has left the server's queue.
-    left_server: Notify,
+    left_server_queue: Notify,
     /// Wakes the linger task when the lock becomes idle and must be released before that task's next scheduled check.
     became_idle: Notify,
     /// The number of hand-overs since the server granted the lock.
@@ -138,7 +138,7 @@ struct State {
 
 impl State {
     fn is_in_use(&self) -> bool {
-        self.waiters.any_waits() || self.held_node.as_ref().is_some_and(|held_node| held_node.is_current())
+        self.waiters.has_waiter() || self.held_node.as_ref().is_some_and(|held_node| held_node.is_current())
     }
 }
 
@@ -243,7 +243,7 @@ impl LocalQueue {
     fn client_if_waiters(&self) -> Option<Arc<Context>> {
         let mut state = self.state.lock();
         (state.held_node, state.ahead, state.linger) = (None, None, Linger::default());
-        self.left_server.notify_waiters();
+        self.left_server_queue.notify_waiters();
         state.waiters.remove_cancelled();
         state.has_task = !state.waiters.is_empty();
         if state.has_task {
@@ -355,7 +355,7 @@ impl HandoffTarget for LocalQueue {
         if may_hand_over && self.grant(context, held_node) {
             return true;
         }
-        self.keep(context, held_node, options.linger)
+        self.start_linger(context, held_node, options.linger)
     }
 }
 

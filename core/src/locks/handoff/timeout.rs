@@ -22,25 +22,25 @@ impl LocalQueue {
         if deadline.run(timer.closed()).await.is_some() {
             return;
         }
-        let left_server = self.left_server.notified();
-        let (mut waiter, ahead, reason, takes_node_along) = {
+        let left_server_queue = self.left_server_queue.notified();
+        let (mut waiter, ahead, reason, was_last_waiter) = {
             let mut state = self.state.lock();
             let Some((waiter, ahead)) = state.waiters.remove(number) else { return };
             let reason = match (&state.held_node, &state.client) {
                 (None, Some(context)) => state.blocker.reason(context),
                 _ => WaitReason::contended(HELD_IN_PROCESS),
             };
-            (waiter, ahead, reason, state.held_node.is_none() && !state.waiters.any_waits())
+            (waiter, ahead, reason, state.held_node.is_none() && !state.waiters.has_waiter())
         };
         self.waiter_left.notify_one();
         if waiter.is_cancelled() {
             return;
         }
         waiter.wait.time_out();
-        if takes_node_along {
+        if was_last_waiter {
             // This was the last waiter, so wait for the client's node to be deleted. After `LEAVE_LIMIT`, the deletion continues
             // in the background.
-            let _in_time = tokio::time::timeout(LEAVE_LIMIT, left_server).await;
+            let _in_time = tokio::time::timeout(LEAVE_LIMIT, left_server_queue).await;
         }
         let reason = match ahead {
             0 => reason,

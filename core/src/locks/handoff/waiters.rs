@@ -57,7 +57,7 @@ impl Waiter {
 }
 
 /// Cancelled waiters are pruned only when the queue has at least this length.
-const MIN_PRUNE: usize = 64;
+const MIN_LEN_TO_PRUNE: usize = 64;
 
 /// The waiters in order of arrival.
 pub(super) struct Waiters {
@@ -67,12 +67,17 @@ pub(super) struct Waiters {
     /// The number of waiters at which cancelled ones are removed.
     prune_at: usize,
     /// `true` if some waiter may have options that depend on its position. While it is `false`, `check_all` has nothing to do.
-    any_options: bool,
+    has_position_options: bool,
 }
 
 impl Default for Waiters {
     fn default() -> Waiters {
-        Waiters { waiting: VecDeque::new(), added: 0, prune_at: MIN_PRUNE, any_options: false }
+        Waiters {
+            waiting: VecDeque::new(),
+            added: 0,
+            prune_at: MIN_LEN_TO_PRUNE,
+            has_position_options: false,
+        }
     }
 }
 
@@ -86,7 +91,7 @@ impl Waiters {
     }
 
     /// Returns whether any waiter still waits.
-    pub(super) fn any_waits(&self) -> bool {
+    pub(super) fn has_waiter(&self) -> bool {
         self.waiting.iter().any(|waiter| !waiter.is_cancelled())
     }
 
@@ -94,11 +99,11 @@ impl Waiters {
     pub(super) fn push(&mut self, mut waiter: Waiter) -> u64 {
         if self.waiting.len() >= self.prune_at {
             self.remove_cancelled();
-            self.prune_at = MIN_PRUNE.max(2 * self.waiting.len());
+            self.prune_at = MIN_LEN_TO_PRUNE.max(2 * self.waiting.len());
         }
         self.added += 1;
         waiter.number = self.added;
-        self.any_options |= waiter.queue_options().is_some();
+        self.has_position_options |= waiter.queue_options().is_some();
         self.waiting.push_back(waiter);
         self.added
     }
@@ -128,12 +133,12 @@ impl Waiters {
     /// with its error.
     pub(super) fn check_all(&mut self, mut ahead: usize, lock: &str) -> Vec<(Waiter, Error)> {
         let mut refused = Vec::new();
-        if std::mem::take(&mut self.any_options) {
+        if std::mem::take(&mut self.has_position_options) {
             self.remove_cancelled();
             for waiter in self.take_all() {
                 match waiter.queue_options().map_or(Ok(()), |options| options.queue(ahead, lock)) {
                     Ok(()) => {
-                        self.any_options |= waiter.queue_options().is_some();
+                        self.has_position_options |= waiter.queue_options().is_some();
                         self.waiting.push_back(waiter);
                         ahead += 1;
                     }

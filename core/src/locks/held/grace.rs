@@ -52,7 +52,7 @@ impl HeldNode {
     }
 
     /// Waits until the lost node may be deleted.
-    pub(super) async fn deletable(self: Arc<HeldNode>) {
+    pub(super) async fn until_deletable(self: Arc<HeldNode>) {
         self.retention_ended().await;
         tokio::select! {
             biased;

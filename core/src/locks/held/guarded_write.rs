@@ -106,7 +106,7 @@ pub(crate) async fn run(
             if reads {
                 read = read_in_order(&link, path, &ticket, is_create).await;
             }
-            ticket.turn().await;
+            ticket.wait_for_turn().await;
             if link.has_ended() { Err(Fault::Unknown) } else { read }
         };
         let read = end.run(prepare).await.ok_or_else(timed_out)?;
@@ -126,7 +126,7 @@ pub(crate) async fn run(
         }
         let apply = node.apply(&link, &checks, &request);
         let outcome = match node.is_plain() {
-            true => end.run(ticket.pass(apply)).await,
+            true => end.run(ticket.send_and_pass_turn(apply)).await,
             false => end.run(apply).await,
         };
         match outcome {
@@ -135,12 +135,12 @@ pub(crate) async fn run(
             Some(Ok(Attempt::Unmarked)) => return unknown(UNMARKED),
             // Fail instead of retrying. Another client has changed the node, and a retry would come after the guard's later
             // writes.
-            Some(Ok(Attempt::ReadAgain(refusal))) if node.is_plain() && !ticket.reclaim() => {
+            Some(Ok(Attempt::ReadAgain(refusal))) if node.is_plain() && !ticket.reclaim_turn() => {
                 return Err(refused(&refusal, path, None));
             }
             Some(Ok(Attempt::ReadAgain(_))) => (reads, is_overtaken) = (true, false),
             Some(Err(MultiFault { fault: Fault::Refused(Refusal::NodeExists), .. })) if !reads => {
-                (reads, is_overtaken) = (true, !ticket.reclaim());
+                (reads, is_overtaken) = (true, !ticket.reclaim_turn());
             }
             Some(Err(fault)) => break (link, fault),
         }

@@ -132,7 +132,7 @@ impl Hold {
             // give up a node that has been handed to another guard.
             let callbacks = hold.callbacks.lock();
             if !hold.has_ended() {
-                hold.held_node.give_up_under(callbacks, Loss::HeldTooLong);
+                hold.held_node.give_up_and_unlock(callbacks, Loss::HeldTooLong);
                 hold.held_node.note_overdue();
             }
         });
@@ -143,12 +143,12 @@ impl Hold {
     pub(crate) fn keep_after_loss(&self) {
         let _callbacks = self.callbacks.lock();
         if !self.has_ended() {
-            self.count_as_handler();
+            self.count_as_loss_handler();
         }
     }
 
     /// Counts the hold as a loss handler, once. Call it with `callbacks` locked, so that it cannot race with `end`.
-    fn count_as_handler(&self) {
+    fn count_as_loss_handler(&self) {
         if !self.handles_loss.swap(true, Ordering::AcqRel) {
             self.held_node.loss_handlers().add();
         }
@@ -158,9 +158,9 @@ impl Hold {
     /// ends.
     pub(crate) fn resign(&self) {
         let callbacks = self.callbacks.lock();
-        if self.keeps_others_waiting() {
-            self.count_as_handler();
-            self.held_node.give_up_under(callbacks, Loss::Resigned);
+        if self.is_held_or_retained() {
+            self.count_as_loss_handler();
+            self.held_node.give_up_and_unlock(callbacks, Loss::Resigned);
             self.held_node.resign_if_retained();
         }
     }
@@ -214,7 +214,7 @@ impl Hold {
         // give up a node that has been handed to another guard.
         let callbacks = self.callbacks.lock();
         match self.has_ended() {
-            false => self.held_node.give_up_under(callbacks, self.held_node.likely_loss()),
+            false => self.held_node.give_up_and_unlock(callbacks, self.held_node.likely_loss()),
             true => drop(callbacks),
         }
         if self.state() != HoldState::Released {
@@ -310,13 +310,13 @@ impl Hold {
         // Count the loss under the lock, so that the metrics include it by the time a later release returns.
         callbacks.measured.take().into_iter().for_each(|held| held.lose(self.held_node.reason_of(loss)));
         let on_lost = std::mem::take(&mut callbacks.on_lost);
-        let on_revoke = (!self.keeps_others_waiting()).then(|| std::mem::take(&mut callbacks.on_revoke));
+        let on_revoke = (!self.is_held_or_retained()).then(|| std::mem::take(&mut callbacks.on_revoke));
         drop(callbacks);
         drop(on_revoke);
         on_lost.into_iter().for_each(|callback| dispatch_at_once(move || callback(loss)));
     }
 
-    fn keeps_others_waiting(&self) -> bool {
+    fn is_held_or_retained(&self) -> bool {
         !self.has_ended() && (self.held_node.is_current() || self.held_node.is_retained())
     }
 
@@ -341,7 +341,7 @@ impl Hold {
     pub(crate) fn on_revoke(&self, callback: Callback<()>) {
         self.held_node.add_listener();
         let mut callbacks = self.callbacks.lock();
-        if !self.keeps_others_waiting() {
+        if !self.is_held_or_retained() {
             return;
         }
         if self.held_node.is_revoke_requested() {

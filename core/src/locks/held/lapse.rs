@@ -184,7 +184,7 @@ impl HeldNode {
     /// Called when the node's owner acquires the same lock again (step 4). Gives the node up if it was held through a lapse, no
     /// block is running under it, and the program has seen a loss since. It does not matter which code saw the loss, because an
     /// owner never passes its guard on.
-    pub(crate) fn yield_to_owner(self: &Arc<HeldNode>) {
+    pub(crate) fn give_up_for_reacquire(self: &Arc<HeldNode>) {
         let is_in_block = !self.state.lock().blocks.is_empty();
         if !is_in_block {
             self.lose_if_interrupted();
@@ -195,7 +195,7 @@ impl HeldNode {
     /// wait for itself after a lapse, or warns if the wait may never end.
     ///
     /// `requester` identifies the caller when the acquire starts, and is `None` once the acquire has found that it must wait.
-    pub(super) fn yield_or_warn(self: &Arc<HeldNode>, requester: Option<u64>) {
+    pub(super) fn give_up_or_warn_waiter(self: &Arc<HeldNode>, requester: Option<u64>) {
         let state = self.state.lock();
         let (is_requester, is_in_block) =
             (requester.is_some() && requester == state.requester, !state.blocks.is_empty());

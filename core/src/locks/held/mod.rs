@@ -197,12 +197,12 @@ impl HeldNode {
 
     /// Declares the node lost, and its companions, unless it has been released or lost before.
     pub(crate) fn give_up(self: &Arc<HeldNode>, loss: Loss) {
-        self.give_up_under((), loss);
+        self.give_up_and_unlock((), loss);
     }
 
     /// Like [`give_up`](HeldNode::give_up), for a caller that holds a mutex guard, `lock`. The guard is dropped after the node is
     /// marked as lost and before the loss is reported, because reporting locks the same mutex.
-    fn give_up_under(self: &Arc<HeldNode>, lock: impl Sized, loss: Loss) {
+    fn give_up_and_unlock(self: &Arc<HeldNode>, lock: impl Sized, loss: Loss) {
         let Some(companions) = self.end_with_companions(loss) else { return };
         drop(lock);
         self.report_loss(loss, loss.leaves_node());
@@ -221,7 +221,7 @@ impl HeldNode {
         holds.retain(|other| !std::ptr::eq(other.as_ptr(), hold));
         if holds.is_empty() {
             drop(holds);
-            self.warn_if_unseen();
+            self.warn_if_loss_unseen();
         }
     }
 
@@ -262,7 +262,7 @@ impl HeldNode {
     /// Reports the loss to the holds, and schedules the deletion of the node if it `may_exist` (step 3).
     fn report_loss(self: &Arc<HeldNode>, loss: Loss, may_exist: bool) {
         if may_exist {
-            self.session.delete_lost(self.clone(), self.clone().deletable());
+            self.session.delete_lost(self.clone(), self.clone().until_deletable());
         } else {
             self.session.ephemerals().note_gone(&self.node);
         }
@@ -357,7 +357,7 @@ impl TrackedNode for HeldNode {
     }
 
     fn note_own_waiter(self: Arc<HeldNode>, requester: Option<u64>) {
-        self.yield_or_warn(requester);
+        self.give_up_or_warn_waiter(requester);
     }
 
     fn request_revoke(&self) {

@@ -45,7 +45,7 @@ impl HeldNode {
 
     /// Warns if the node was gone while the program used it, and the program never saw the loss. Called when the last hold has
     /// ended.
-    pub(super) fn warn_if_unseen(&self) {
+    pub(super) fn warn_if_loss_unseen(&self) {
         let mut state = self.state.lock();
         let was_unaware = std::mem::take(&mut state.holder) != Holder::Recipe && !state.is_loss_seen;
         let phase = state.phase;

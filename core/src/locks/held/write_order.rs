@@ -24,17 +24,17 @@ struct Writes {
     /// The writes that still block later writes, by sequence number. Only the first entry may be sent.
     queue: BTreeMap<u64, Arc<Notify>>,
     /// The writes that have not ended, by path and number.
-    unfinished: BTreeMap<(String, u64), Unfinished>,
+    unfinished: BTreeMap<(String, u64), UnfinishedWrite>,
 }
 
 #[derive(Debug)]
-struct Unfinished {
+struct UnfinishedWrite {
     is_create: bool,
     /// Closes when the write ends.
     end: watch::Sender<()>,
 }
 
-/// The position of one write. Later writes wait until it is dropped or [passes](Ticket::pass) the turn.
+/// The position of one write. Later writes wait until it is dropped or [passes](Ticket::send_and_pass_turn) the turn.
 pub(crate) struct Ticket {
     order: Arc<WriteOrder>,
     path: String,
@@ -51,7 +51,7 @@ impl WriteOrder {
         writes.queue.insert(number, is_first.clone());
         writes
             .unfinished
-            .insert((path.to_owned(), number), Unfinished { is_create, end: watch::Sender::new(()) });
+            .insert((path.to_owned(), number), UnfinishedWrite { is_create, end: watch::Sender::new(()) });
         drop(writes);
         Ticket { order: self, path: path.to_owned(), number, is_first }
     }
@@ -85,7 +85,7 @@ impl Ticket {
     fn earlier_in_subtree<'a>(
         &self,
         writes: &'a Writes,
-    ) -> impl DoubleEndedIterator<Item = (&'a str, &'a Unfinished)> {
+    ) -> impl DoubleEndedIterator<Item = (&'a str, &'a UnfinishedWrite)> {
         let path = &self.path;
         let same = writes.unfinished.range((path.clone(), 0)..(path.clone(), self.number));
         // This range covers the paths that begin with `path/`, because '0' follows '/' in ASCII.
@@ -95,7 +95,7 @@ impl Ticket {
     }
 
     /// Waits until no earlier write holds this one back.
-    pub(super) async fn turn(&self) {
+    pub(super) async fn wait_for_turn(&self) {
         while self.order.0.lock().queue.range(..self.number).next().is_some() {
             self.is_first.notified().await;
         }
@@ -104,12 +104,12 @@ impl Ticket {
     }
 
     /// Runs `request`, and passes the turn on as soon as its first poll has sent it.
-    pub(super) async fn pass<T>(&self, request: impl Future<Output = T>) -> T {
+    pub(super) async fn send_and_pass_turn<T>(&self, request: impl Future<Output = T>) -> T {
         join(pin!(request), async { self.leave_queue() }).await.0
     }
 
     /// Takes the turn back for another attempt. Returns `false` if a later write has had it meanwhile.
-    pub(super) fn reclaim(&self) -> bool {
+    pub(super) fn reclaim_turn(&self) -> bool {
         let mut writes = self.order.0.lock();
         writes.queue.insert(self.number, self.is_first.clone());
         writes.last_turn == self.number

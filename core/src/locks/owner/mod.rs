@@ -75,7 +75,7 @@ pub(crate) fn give_up_abandoned(context: &Context, path: &ZnodePath, requester: 
             let holds = context.shared::<Owners>().0.find(&(path.clone(), owner)).map(|entry| entry.holds());
             let mutexes =
                 holds.iter().flatten().filter(|(role, hold)| *role == Role::Mutex && !hold.has_ended());
-            mutexes.for_each(|(_, hold)| hold.held_node().yield_to_owner());
+            mutexes.for_each(|(_, hold)| hold.held_node().give_up_for_reacquire());
         }
     }
 }

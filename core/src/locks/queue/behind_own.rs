@@ -4,7 +4,9 @@ use tokio::time::timeout;
 
 use super::queued::Queued;
 use super::{Interruption, State};
-use crate::locks::succession::{FAR, GrantReceiver, Notice, POLL_EVERY, WATCH_AFTER};
+use crate::locks::succession::{
+    GrantReceiver, MAX_AHEAD_TO_WATCH, Notice, POSITION_POLL_INTERVAL, WATCH_AFTER,
+};
 use crate::session::{Fault, Refusal, WatchEvent};
 
 impl Queued<'_> {
@@ -43,10 +45,10 @@ impl Queued<'_> {
             }
             // Update the position, because contenders ahead may have left.
             self.attempt.blocker.set_ahead(receiver.max_ahead());
-            if receiver.max_ahead() <= FAR {
+            if receiver.max_ahead() <= MAX_AHEAD_TO_WATCH {
                 return None;
             }
-            limit = POLL_EVERY;
+            limit = POSITION_POLL_INTERVAL;
         }
     }
 

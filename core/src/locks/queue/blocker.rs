@@ -12,7 +12,7 @@ use crate::session::REVOCATIONS;
 
 /// Identities are truncated to this many characters to bound memory: any program can write large data to a node, and each of a
 /// thousand waiting attempts keeps an identity.
-const MAX_IDENTITY: usize = 60;
+const MAX_IDENTITY_CHARS: usize = 60;
 
 /// The nearest predecessor of an attempt, as seen last. Can be read while the attempt runs.
 #[derive(Debug, Default)]
@@ -36,7 +36,7 @@ impl Blocker {
     /// Records the nearest predecessor by its node's name. If the predecessor has not changed, the identity that is already known
     /// is kept.
     pub(super) fn set(&self, node_name: &str, ahead: usize, is_holder: bool) {
-        self.note_first(ahead);
+        self.note_first_ahead(ahead);
         let sequence = ContenderName::parse(node_name).map_or(i32::MAX, |name| name.sequence);
         let mut predecessor = self.predecessor.lock();
         let known = predecessor.take().filter(|known| known.sequence == sequence);
@@ -46,11 +46,11 @@ impl Blocker {
 
     /// Notes that the nearest predecessor has this number and is of the same client as the attempt.
     pub(super) fn set_own(&self, sequence: i32, ahead: usize, name: Arc<str>) {
-        self.note_first(ahead);
+        self.note_first_ahead(ahead);
         *self.predecessor.lock() = Some(Predecessor { name, ahead, is_holder: ahead == 1, sequence });
     }
 
-    fn note_first(&self, ahead: usize) {
+    fn note_first_ahead(&self, ahead: usize) {
         if self.first_ahead() == 0 {
             self.first_ahead.store(ahead, Ordering::Relaxed);
         }
@@ -135,13 +135,13 @@ pub(crate) fn identity(data: &[u8]) -> Option<Arc<str>> {
     if data.is_empty() || REVOCATIONS.contains(&data) {
         return None;
     }
-    // Decode only enough bytes for `MAX_IDENTITY + 1` characters of up to 4 bytes each. The extra character shows whether to
+    // Decode only enough bytes for `MAX_IDENTITY_CHARS + 1` characters of up to 4 bytes each. The extra character shows whether to
     // append "...".
-    let start = &data[..data.len().min(4 * (MAX_IDENTITY + 1))];
+    let start = &data[..data.len().min(4 * (MAX_IDENTITY_CHARS + 1))];
     let text = String::from_utf8_lossy(start);
     let printable = |c: char| if c.is_control() { char::REPLACEMENT_CHARACTER } else { c };
-    let mut identity: String = text.chars().take(MAX_IDENTITY).map(printable).collect();
-    if text.chars().nth(MAX_IDENTITY).is_some() {
+    let mut identity: String = text.chars().take(MAX_IDENTITY_CHARS).map(printable).collect();
+    if text.chars().nth(MAX_IDENTITY_CHARS).is_some() {
         identity.push_str("...");
     }
     Some(identity.into())
@@ -164,7 +164,7 @@ mod tests {
             assert_eq!(identity(data).as_deref(), *expected, "{data:?}");
         }
         for character in ["x", "ä", "🔒"] {
-            let shown = character.repeat(MAX_IDENTITY);
+            let shown = character.repeat(MAX_IDENTITY_CHARS);
             assert_eq!(identity(shown.as_bytes()).as_deref(), Some(shown.as_str()));
             let long = character.repeat(100_000);
             assert_eq!(identity(long.as_bytes()), Some(format!("{shown}...").into()));

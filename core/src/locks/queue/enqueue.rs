@@ -8,7 +8,7 @@ use super::blocker::identity;
 use super::node_name::{ContenderName, Kind, prefix};
 use super::order;
 use super::own_node::{NodeState, OwnNode};
-use super::position::is_used_up;
+use super::position::is_sequence_exhausted;
 use super::{Interruption, LockAttempt, State, View};
 use crate::locks::succession::{GrantReceiver, OwnPositions, Successions};
 use crate::path::name_of;
@@ -19,13 +19,13 @@ impl LockAttempt {
     /// Creates the attempt's node. Returns it, and the state in which the attempt goes on.
     pub(super) async fn enqueue(&mut self, session: &Arc<Session>) -> Result<(Created, State), Interruption> {
         let positions = self.own_positions(session);
-        let lists = !positions.as_ref().is_some_and(|positions| positions.any_waits());
+        let lists = !positions.as_ref().is_some_and(|positions| positions.has_waiter());
         // Defer the create if another attempt of this client will soon hold the lock, so that it can be sent with that attempt's
         // release. Don't defer a semaphore's create, because the holder can grant permits in one transaction only to callers that
         // are already queued.
         let is_deferred = !lists
             && self.work.is_none()
-            && positions.as_ref().is_some_and(|positions| positions.returns_soon());
+            && positions.as_ref().is_some_and(|positions| positions.regains_lock_soon());
         let grouping = match self.kind {
             _ if is_deferred => Grouping::Deferred,
             Kind::Read => Grouping::Shared,
@@ -54,7 +54,7 @@ impl LockAttempt {
         let sequence = ContenderName::parse(name_of(&own.path))?.sequence;
         // Don't register the node if the directory's sequence numbers are exhausted, because other nodes may have the same
         // number.
-        if is_used_up(sequence) {
+        if is_sequence_exhausted(sequence) {
             return None;
         }
         let (position, receiver) =

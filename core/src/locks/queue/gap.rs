@@ -4,12 +4,12 @@
 //! it. Once an earlier node of the same client has held the lock, nobody is left ahead of that node. Only the *gap* between it
 //! and the predecessor needs checking, which is a few contenders however long the queue is.
 
-use super::node_name::are_of_one_client;
+use super::node_name::belong_to_same_client;
 use super::order::Order;
 use crate::session::{Names, WatchEvent};
 
 /// The largest number of contenders in a gap. Each waiting attempt keeps their names.
-const MAX_OTHERS: usize = 24;
+const MAX_GAP_CONTENDERS: usize = 24;
 
 /// The contenders that may still be ahead of the predecessor. Once they are all gone, the attempt is next in line.
 #[derive(Debug, Default)]
@@ -25,7 +25,7 @@ pub(super) struct Gap {
 pub(super) enum GapStatus<'a> {
     Empty,
     /// The gap is empty if the nodes with these names are gone.
-    EmptyWithout(&'a [Box<str>]),
+    EmptyIfDeleted(&'a [Box<str>]),
     /// The directory must be listed.
     Unknown,
 }
@@ -36,14 +36,14 @@ impl Gap {
     /// this client.
     pub(super) fn ahead_of(own: &str, names: &Names) -> Option<Box<Gap>> {
         let mut ahead = names.derived(Order::new).contenders_ahead(names, own);
-        let is_own = |name| are_of_one_client(own, name);
+        let is_own = |name| belong_to_same_client(own, name);
         ahead.next().filter(|predecessor| !is_own(predecessor.name) && !predecessor.may_be_downgraded())?;
         let mut others = Vec::new();
         for contender in ahead {
             if is_own(contender.name) {
                 return Some(Box::new(Gap { own: Some(contender.name.into()), others }));
             }
-            if others.len() == MAX_OTHERS || contender.may_be_downgraded() {
+            if others.len() == MAX_GAP_CONTENDERS || contender.may_be_downgraded() {
                 return None;
             }
             others.push(contender.name.into());
@@ -65,10 +65,10 @@ impl Gap {
         match (&*self.others, event == WatchEvent::Deleted) {
             ([], true) => GapStatus::Empty,
             ([], false) => GapStatus::Unknown,
-            ([_gone, others @ ..], true) => GapStatus::EmptyWithout(others),
+            ([_gone, others @ ..], true) => GapStatus::EmptyIfDeleted(others),
             // The watched node reported a change, but it may be gone too, so check it with the rest. A client that passes the
             // lock to its own successor writes to its node just before deleting it (`session/group_commit/succession.rs`).
-            (others, false) => GapStatus::EmptyWithout(others),
+            (others, false) => GapStatus::EmptyIfDeleted(others),
         }
     }
 }
@@ -95,7 +95,7 @@ mod tests {
         let (closed, long) = (gap(None, &[]), gap(None, &["c", "b"]));
         assert_eq!(closed.status(Deleted, |_| false), GapStatus::Empty);
         assert_eq!(closed.status(Changed, |_| false), GapStatus::Unknown);
-        assert_eq!(long.status(Deleted, |_| false), GapStatus::EmptyWithout(&["b".into()]));
-        assert_eq!(long.status(Changed, |_| false), GapStatus::EmptyWithout(&["c".into(), "b".into()]));
+        assert_eq!(long.status(Deleted, |_| false), GapStatus::EmptyIfDeleted(&["b".into()]));
+        assert_eq!(long.status(Changed, |_| false), GapStatus::EmptyIfDeleted(&["c".into(), "b".into()]));
     }
 }

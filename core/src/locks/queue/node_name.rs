@@ -116,7 +116,7 @@ pub(crate) enum Kind {
 impl Kind {
     /// Returns the 14th hex digit of the uuid in a node's name. It tells people and tools what a lock is for when the names are
     /// otherwise alike. No library's locking depends on it.
-    const fn mark(self) -> u8 {
+    const fn purpose_digit(self) -> u8 {
         match self {
             Kind::Mutex | Kind::Read => 0,
             Kind::Election => 1,
@@ -133,7 +133,7 @@ impl Kind {
 /// that shares the path by mistake could wait for a younger node of zkcoord while zkcoord waits for Curator's.
 pub(crate) fn prefix(uuid: Uuid, scheme: Scheme, kind: Kind) -> String {
     let mut bytes = uuid.into_bytes();
-    bytes[6] = bytes[6] & 0xf0 | kind.mark();
+    bytes[6] = bytes[6] & 0xf0 | kind.purpose_digit();
     let uuid = Uuid::from_bytes(bytes);
     let mut digits = Uuid::encode_buffer();
     let uuid: &str = match scheme {
@@ -160,11 +160,11 @@ pub(crate) fn downgraded_name(uuid: Uuid, write: &str) -> Option<(String, &str)>
 
 /// The length of the part of a contender's name that all names of one client share: `_c_` and the start of the uuid, which
 /// counts up from a random number (`util/uuids.rs`).
-const CLIENT_PART: usize = 15;
+const CLIENT_PREFIX_LEN: usize = 15;
 
 /// Returns whether the nodes with these names belong to one client of zkcoord.
-pub(super) fn are_of_one_client(one: &str, other: &str) -> bool {
-    one.starts_with("_c_") && one.get(..CLIENT_PART).is_some_and(|client| other.starts_with(client))
+pub(super) fn belong_to_same_client(one: &str, other: &str) -> bool {
+    one.starts_with("_c_") && one.get(..CLIENT_PREFIX_LEN).is_some_and(|client| other.starts_with(client))
 }
 
 /// The number of digits in a sequence number: the server formats it as `%010d`.
@@ -275,7 +275,7 @@ impl<'a> ContenderName<'a> {
 
     /// Returns what the lock is for, as far as its name tells. Only zkcoord's names distinguish more than [`kind`](Self::kind).
     pub(crate) fn purpose(&self) -> Kind {
-        match self.version_and_mark() {
+        match self.version_and_purpose_digits() {
             [b'8', b'1'] => Kind::Election,
             [b'8', b'2'] => Kind::Write,
             [b'8', b'3'] => Kind::Load,
@@ -284,7 +284,7 @@ impl<'a> ContenderName<'a> {
     }
 
     /// Returns the version of the name's uuid, which is its 13th digit, and the digit behind it.
-    fn version_and_mark(&self) -> [u8; 2] {
+    fn version_and_purpose_digits(&self) -> [u8; 2] {
         let uuid = self.uuid().as_bytes();
         // In a hyphenated uuid, two dashes precede the 13th digit, which moves it from index 12 to 14.
         let version = if uuid.get(8) == Some(&b'-') { 14 } else { 12 };
@@ -300,7 +300,7 @@ impl<'a> ContenderName<'a> {
         let uuid = self.uuid();
         let dashed = uuid.as_bytes().get(8) == Some(&b'-');
         match self.suffix {
-            _ if self.version_and_mark()[0] == b'8' => Library::Zkcoord,
+            _ if self.version_and_purpose_digits()[0] == b'8' => Library::Zkcoord,
             KindSuffix::Lock if dashed => Library::Curator,
             KindSuffix::Lock if !uuid.is_empty() => Library::GoZookeeper,
             KindSuffix::CuratorRead | KindSuffix::CuratorWrite => Library::Curator,

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::node_name::{ContenderName, Kind};
-use super::position::{Position, is_used_up, used_up};
+use super::position::{Position, exhausted_position, is_sequence_exhausted};
 use crate::session::Names;
 
 /// The contenders of a listing in the order of their numbers. Finding a position in it takes a binary search.
@@ -60,7 +60,10 @@ pub(crate) fn why_unordered(names: &[String]) -> Option<String> {
 pub(super) fn position(names: &Names, own: &str, kind: Kind) -> Position {
     match &names[..] {
         // Skip building the order for a single contender, which is the common case.
-        [only] if only == own && ContenderName::parse(own).is_some_and(|own| !is_used_up(own.sequence)) => {
+        [only]
+            if only == own
+                && ContenderName::parse(own).is_some_and(|own| !is_sequence_exhausted(own.sequence)) =>
+        {
             Position::First
         }
         _ => names.derived(Order::new).position(names, own, kind),
@@ -80,7 +83,7 @@ impl Order {
         let mut order = Order { entries: Vec::with_capacity(keys.len()), exhausted: None, has_unknown_names };
         let (mut writers, mut last_writer) = (0, 0);
         for (sequence, name, excludes_readers) in keys {
-            if is_used_up(sequence) {
+            if is_sequence_exhausted(sequence) {
                 order.exhausted.get_or_insert(name);
             }
             if excludes_readers {
@@ -97,9 +100,9 @@ impl Order {
         if !self.contains(names, own) {
             return Position::Missing;
         }
-        let equals = self.equals_of(own);
+        let equals = self.same_sequence_range(own);
         if let Some(last) = self.exhausted {
-            return used_up(&names[last as usize]);
+            return exhausted_position(&names[last as usize]);
         }
         let excluding = |entry: &&OrderEntry| {
             entry.name(names) != own && entry.contender(names).is_some_and(|it| it.excludes(kind))
@@ -126,7 +129,7 @@ impl Order {
         names: &'a [String],
         own: &str,
     ) -> impl Iterator<Item = ContenderName<'a>> + use<'a> {
-        let ahead = &self.entries[..self.equals_of(own).start];
+        let ahead = &self.entries[..self.same_sequence_range(own).start];
         ahead.iter().rev().filter_map(|entry| entry.contender(names))
     }
 
@@ -134,7 +137,7 @@ impl Order {
     /// it. A write lock and the read lock to which it is being downgraded do not exclude each other.
     pub(crate) fn is_holder(&self, names: &[String], name: &str) -> bool {
         let Some(this) = ContenderName::parse(name) else { return false };
-        let equals = self.equals_of(name);
+        let equals = self.same_sequence_range(name);
         let mut others = self.entries[equals.clone()].iter().filter(|entry| entry.name(names) != name);
         let is_tied = others.any(|entry| {
             let other = entry.contender(names);
@@ -150,12 +153,12 @@ impl Order {
     }
 
     fn contains(&self, names: &[String], name: &str) -> bool {
-        self.entries[self.equals_of(name)].iter().any(|entry| entry.name(names) == name)
+        self.entries[self.same_sequence_range(name)].iter().any(|entry| entry.name(names) == name)
     }
 
     /// Returns the range of `entries` with the same sequence number as `name`. The range is empty if `name` is not a contender's
     /// name.
-    fn equals_of(&self, name: &str) -> Range<usize> {
+    fn same_sequence_range(&self, name: &str) -> Range<usize> {
         let Some(sequence) = ContenderName::parse(name).map(|name| name.sequence) else { return 0..0 };
         let start = self.entries.partition_point(|entry| entry.sequence < sequence);
         start..start + self.entries[start..].partition_point(|entry| entry.sequence == sequence)

@@ -42,7 +42,7 @@ impl OwnNode {
         let NodeState::Pending { create, .. } = &mut self.state else { return Err(Fault::Unknown) };
         let outcome = create.answer().await;
         let made_levels = create.made_levels();
-        self.settle(match &outcome {
+        self.store_create_outcome(match &outcome {
             Ok(created) => Ok(Some(created.clone())),
             Err(Fault::Refused(_)) => Ok(None),
             Err(fault) => Err(fault.clone()),
@@ -54,7 +54,7 @@ impl OwnNode {
     pub(super) async fn delete(&mut self, directory: &ZnodePath) {
         if let NodeState::Pending { create, .. } = &mut self.state {
             let outcome = create.give_up().await;
-            self.settle(outcome);
+            self.store_create_outcome(outcome);
         }
         let outcome = match &self.state {
             NodeState::Created(node) => {
@@ -76,7 +76,7 @@ impl OwnNode {
     }
 
     /// Stores the outcome of the pending create: the node, `None` if it was not created, or a fault if that is not known.
-    fn settle(&mut self, outcome: Result<Option<Created>, Fault>) {
+    fn store_create_outcome(&mut self, outcome: Result<Option<Created>, Fault>) {
         let NodeState::Pending { name_prefix, create } = &mut self.state else { return };
         self.state = match outcome {
             Ok(Some(created)) => NodeState::Created(created),

@@ -27,12 +27,12 @@ pub(crate) enum Position {
 const MAX_SEQUENCE: i32 = i32::MAX;
 
 /// Returns whether this sequence number shows that the directory's counter has reached its maximum or overflowed.
-pub(super) fn is_used_up(sequence: i32) -> bool {
+pub(super) fn is_sequence_exhausted(sequence: i32) -> bool {
     sequence < 0 || sequence == MAX_SEQUENCE
 }
 
 /// Returns the [`Position::Ambiguous`] for a directory whose sequence numbers are exhausted. `last` is the name that shows this.
-pub(super) fn used_up(last: &str) -> Position {
+pub(super) fn exhausted_position(last: &str) -> Position {
     Position::Ambiguous(format!(
         "the directory's sequence is used up at {last:?}; delete the directory while the lock is free"
     ))
@@ -49,8 +49,8 @@ mod tests {
         let Some(this) = contenders.iter().find(|contender| contender.name == own) else {
             return Position::Missing;
         };
-        if let Some(last) = contenders.iter().find(|other| is_used_up(other.sequence)) {
-            return used_up(last.name);
+        if let Some(last) = contenders.iter().find(|other| is_sequence_exhausted(other.sequence)) {
+            return exhausted_position(last.name);
         }
         let same_number = |other: &&ContenderName<'_>| {
             other.sequence == this.sequence && other.name != own && other.excludes(kind)

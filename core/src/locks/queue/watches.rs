@@ -31,7 +31,7 @@ pub(crate) struct Watches {
     /// Boxed, because waiters behind a node of their own client, which may be thousands, don't need it.
     ahead: Option<Box<WatchedAhead>>,
     /// Set if the predecessor is the only contender ahead.
-    is_decisive: bool,
+    is_next_in_line: bool,
     /// Set once another client has asked for the lock.
     revoke_requested: bool,
     /// Set once the attempt has waited.
@@ -99,7 +99,7 @@ impl Watches {
             Err(Fault::Refused(Refusal::NoNode)) => (None, None),
             Err(fault) => return Err(fault),
         };
-        self.is_decisive = gap.as_ref().is_some_and(|gap| gap.is_closed());
+        self.is_next_in_line = gap.as_ref().is_some_and(|gap| gap.is_closed());
         let second = match second {
             Some(Ok((_, watch))) => Some(Second { watch: Some(watch), gap }),
             Some(Err(Fault::Refused(Refusal::NoNode))) => Some(Second { watch: None, gap }),
@@ -186,13 +186,13 @@ impl Watches {
     }
 
     /// Returns whether the predecessor is known to be the only contender ahead.
-    pub(super) fn is_decisive(&self) -> bool {
-        self.is_decisive
+    pub(super) fn is_next_in_line(&self) -> bool {
+        self.is_next_in_line
     }
 
     /// Notes that the predecessor is the only contender ahead.
-    pub(super) fn set_decisive(&mut self) {
-        self.is_decisive = true;
+    pub(super) fn set_next_in_line(&mut self) {
+        self.is_next_in_line = true;
     }
 
     /// Returns whether another client has asked for the lock meanwhile.

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use futures_util::future::join;
 use tokio::sync::Notify;
 
-use super::count::{Stored, children, count_held, subject};
+use super::count::{StoredTotal, children, count_held, subject};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::locks::queue::{Blocker, first_contender};
@@ -21,7 +21,7 @@ use crate::path::ZnodePath;
 use crate::session::{BatchedLink, Fault, Names, Refusal, WatchEvent};
 
 /// The state of the semaphore at a moment when the call would certainly have to wait for permits.
-pub(super) struct Taken {
+pub(super) struct Contention {
     /// The number of permits that are held.
     pub(super) held: usize,
     queue: Names,
@@ -58,7 +58,7 @@ impl GateObserver {
 
     /// Waits until it is certain that the call's `max_waiters` is exceeded, and returns the error for that. `blocker` is the
     /// call's predecessor at the gate.
-    pub(super) async fn until_too_many(self, options: &OneAcquire, blocker: &Blocker) -> Error {
+    pub(super) async fn until_max_waiters_exceeded(self, options: &OneAcquire, blocker: &Blocker) -> Error {
         loop {
             self.others.notified().await;
             let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());
@@ -77,24 +77,24 @@ impl GateObserver {
 
     /// Waits until too few permits are free for this call, or the gate's holder is itself waiting for permits. Returns `None` if
     /// no server answers.
-    async fn taken(&self, link: Option<Arc<BatchedLink>>) -> Result<Option<Taken>> {
+    async fn taken(&self, link: Option<Arc<BatchedLink>>) -> Result<Option<Contention>> {
         let Some(link) = link else { return Ok(None) };
         // Check the total first, because with a wrong total the permits may never seem to be taken.
-        let Ok(stored) = Stored::read(&link, &self.path).await else { return Ok(None) };
+        let Ok(stored) = StoredTotal::read(&link, &self.path).await else { return Ok(None) };
         stored.check(&self.path, self.total)?;
         Ok(self.wait_until_taken(&link).await.ok())
     }
 
-    async fn wait_until_taken(&self, link: &Arc<BatchedLink>) -> Result<Taken, Fault> {
+    async fn wait_until_taken(&self, link: &Arc<BatchedLink>) -> Result<Contention, Fault> {
         loop {
             let (held, queue) = join(children(link, &self.leases), children(link, &self.gate)).await;
             let (held, queue) = (count_held(held?.as_ref()), queue?);
             if held + self.wanted > self.total {
-                return Ok(Taken { held, queue });
+                return Ok(Contention { held, queue });
             }
             let Some(first) = first_contender(&queue) else { continue };
-            if waits(link, &self.gate.child(first)).await? {
-                return Ok(Taken { held, queue });
+            if is_waiting_for_permits(link, &self.gate.child(first)).await? {
+                return Ok(Contention { held, queue });
             }
         }
     }
@@ -102,7 +102,7 @@ impl GateObserver {
 
 /// Signals that the gate's holder is waiting for more permits than are free, by rewriting its node to raise the version. The
 /// `try_acquire` calls behind it see that and give up.
-pub(super) async fn mark(link: &BatchedLink, gate_node: &str, identity: &str) {
+pub(super) async fn mark_as_waiting(link: &BatchedLink, gate_node: &str, identity: &str) {
     if let Err(fault) = link.set(gate_node, identity.as_bytes()).await {
         tracing::debug!(gate_node, ?fault, "cannot mark the gate of a semaphore");
     }
@@ -110,7 +110,7 @@ pub(super) async fn mark(link: &BatchedLink, gate_node: &str, identity: &str) {
 
 /// Watches the node of the gate's holder. Returns `true` once the holder signals that it is waiting for permits, or `false` once
 /// its node is deleted.
-async fn waits(link: &BatchedLink, node: &str) -> Result<bool, Fault> {
+async fn is_waiting_for_permits(link: &BatchedLink, node: &str) -> Result<bool, Fault> {
     loop {
         match link.watch_entry(node).await {
             Ok((entry, _)) if entry.version > 0 => return Ok(true),

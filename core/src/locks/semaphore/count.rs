@@ -15,14 +15,14 @@ use crate::path::{SWEEP_PIN, ZnodePath, name_of};
 use crate::session::{BatchedLink, Entry, Fault, Names, Refusal, Watch};
 
 /// The most permits that one acquire may ask for: their nodes are created in one transaction, which must fit in a packet.
-pub(super) const MAX_AT_ONCE: usize = 500;
+pub(super) const MAX_PERMITS_PER_ACQUIRE: usize = 500;
 
 /// The number of holders that a message names.
-const MAX_NAMED: usize = 5;
+const MAX_NAMED_HOLDERS: usize = 5;
 
 /// The number of permits that is stored in a semaphore's directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stored {
+pub(super) enum StoredTotal {
     /// The directory has no data yet. `version` is its data version, for the conditional write that stores the total.
     Nothing {
         version: i32,
@@ -32,28 +32,28 @@ pub(super) enum Stored {
     Unusable,
 }
 
-impl Stored {
-    fn of(data: &[u8], version: i32) -> Stored {
+impl StoredTotal {
+    fn of(data: &[u8], version: i32) -> StoredTotal {
         match <[u8; 4]>::try_from(data) {
             // Reject four bytes of text, such as kazoo's "1000", which would read as more than half a billion permits.
             Ok(bytes) if bytes[0] >= b' ' && bytes.trim_ascii().iter().all(u8::is_ascii_graphic) => {
-                Stored::Unusable
+                StoredTotal::Unusable
             }
-            Ok(bytes) => Stored::Permits(i32::from_be_bytes(bytes)),
-            Err(_) if data.is_empty() => Stored::Nothing { version },
-            Err(_) => Stored::Unusable,
+            Ok(bytes) => StoredTotal::Permits(i32::from_be_bytes(bytes)),
+            Err(_) if data.is_empty() => StoredTotal::Nothing { version },
+            Err(_) => StoredTotal::Unusable,
         }
     }
 
     /// Reads the total number of permits that is stored at `path`.
-    pub(super) async fn read(link: &BatchedLink, path: &ZnodePath) -> Result<Stored, Fault> {
-        Stored::from_response(link.get(path.as_str()).await)
+    pub(super) async fn read(link: &BatchedLink, path: &ZnodePath) -> Result<StoredTotal, Fault> {
+        StoredTotal::from_response(link.get(path.as_str()).await)
     }
 
-    pub(super) fn from_response(entry: Result<Entry, Fault>) -> Result<Stored, Fault> {
+    pub(super) fn from_response(entry: Result<Entry, Fault>) -> Result<StoredTotal, Fault> {
         match entry {
-            Ok(entry) => Ok(Stored::of(&entry.data, entry.version)),
-            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(Stored::Unusable),
+            Ok(entry) => Ok(StoredTotal::of(&entry.data, entry.version)),
+            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(StoredTotal::Unusable),
             Err(fault) => Err(fault),
         }
     }
@@ -63,10 +63,12 @@ impl Stored {
     pub(super) async fn watch(
         link: &BatchedLink,
         path: &ZnodePath,
-    ) -> Result<(Stored, Option<Watch>), Fault> {
+    ) -> Result<(StoredTotal, Option<Watch>), Fault> {
         match link.watch(path.as_str()).await {
-            Ok((data, watch)) => Ok((Stored::of(&data, 0), Some(watch))),
-            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok((Stored::Unusable, None)),
+            Ok((data, watch)) => Ok((StoredTotal::of(&data, 0), Some(watch))),
+            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => {
+                Ok((StoredTotal::Unusable, None))
+            }
             Err(fault) => Err(fault),
         }
     }
@@ -76,14 +78,14 @@ impl Stored {
     /// # Errors
     /// `INVALID_ARGUMENT` if the totals differ.
     pub(super) fn check(self, path: &ZnodePath, total: usize) -> Result<()> {
-        match self.difference(path, total) {
+        match self.describe_mismatch(path, total) {
             Some(difference) => Err(Error::invalid_argument("permits", total, difference)),
             None => Ok(()),
         }
     }
 
-    fn difference(self, path: &ZnodePath, total: usize) -> Option<String> {
-        let Stored::Permits(stored) = self else { return None };
+    fn describe_mismatch(self, path: &ZnodePath, total: usize) -> Option<String> {
+        let StoredTotal::Permits(stored) = self else { return None };
         let path = path.as_str();
         (usize::try_from(stored) != Ok(total)).then(|| {
             format!(
@@ -100,7 +102,7 @@ pub(super) fn subject(path: &ZnodePath, total: usize, wanted: usize) -> String {
 }
 
 /// Encodes the total number of permits as Curator's `SharedCount` does.
-pub(super) fn bytes(total: usize) -> [u8; 4] {
+pub(super) fn encode_total(total: usize) -> [u8; 4] {
     i32::try_from(total).unwrap_or(i32::MAX).to_be_bytes()
 }
 
@@ -126,22 +128,22 @@ pub(super) async fn describe_holders(
 ) -> Option<String> {
     let link = context.connected_now().ok()?.linked_now()?;
     let names = children(&link, &leases).await.ok()?;
-    let paths: Vec<_> = names.iter().take(MAX_NAMED).map(|name| leases.child(name)).collect();
+    let paths: Vec<_> = names.iter().take(MAX_NAMED_HOLDERS).map(|name| leases.child(name)).collect();
     let entries = link.get_all(&paths.iter().map(String::as_str).collect::<Vec<_>>()).await.ok()?;
     let mut holders: Vec<Arc<str>> = Vec::new();
     for entry in entries.into_iter().flatten() {
         holders.extend(identity(&entry.data).filter(|holder| !holders.contains(holder)));
     }
-    let more = if names.len() > MAX_NAMED { ", ..." } else { "" };
+    let more = if names.len() > MAX_NAMED_HOLDERS { ", ..." } else { "" };
     let by = match holders.is_empty() {
         true => String::new(),
         false => format!(" by {}{more}", holders.join(", ")),
     };
-    Some(format!("{}{by}", held(count_held(&names), total)))
+    Some(format!("{}{by}", describe_held(count_held(&names), total)))
 }
 
 /// Describes the number of permits that are held.
-pub(super) fn held(held: usize, total: usize) -> String {
+pub(super) fn describe_held(held: usize, total: usize) -> String {
     match held {
         0 => "none is held".into(),
         _ if held >= total => "all are held".into(),
@@ -164,8 +166,8 @@ pub(super) async fn inspect(
     contenders.extend(gate.contenders.into_iter().map(|waiter| Contender { is_holder: false, ..waiter }));
     let mut queue = Queue { contenders, warnings: gate.warnings };
     if let Some(link) = context.connected_now().ok().and_then(|session| session.linked_now())
-        && let Ok(stored) = Stored::read(&link, path).await
-        && let Some(difference) = stored.difference(path, total)
+        && let Ok(stored) = StoredTotal::read(&link, path).await
+        && let Some(difference) = stored.describe_mismatch(path, total)
     {
         queue.warnings.push(format!("This client gives {total} permits, but {difference}"));
     }

@@ -22,7 +22,7 @@ use crate::stats::{Call, Meters, WaitStats};
 use crate::util::debug::debug_fields;
 
 use attempt::PermitAttempt;
-use count::MAX_AT_ONCE;
+use count::MAX_PERMITS_PER_ACQUIRE;
 
 /// A semaphore at a path. Made by [`Client::semaphore`](crate::Client::semaphore), without any request.
 ///
@@ -229,7 +229,7 @@ impl Semaphore {
 
     fn parts(&self, wanted: usize) -> Result<(&Arc<Context>, &ZnodePath)> {
         let (context, path) = (self.context.get()?, self.path.as_ref().map_err(Clone::clone)?);
-        let max = self.permits.min(MAX_AT_ONCE);
+        let max = self.permits.min(MAX_PERMITS_PER_ACQUIRE);
         if wanted == 0 || wanted > max {
             return Err(Error::invalid_argument("permits", wanted, format!("must be from 1 to {max}")));
         }

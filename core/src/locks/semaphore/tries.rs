@@ -34,12 +34,12 @@ struct Tries {
     granted: AtomicU64,
     /// The predecessor, in the gate's queue, of the try that currently has its turn.
     blocker: parking_lot::Mutex<Arc<Blocker>>,
-    full: watch::Sender<Full>,
+    full: watch::Sender<Shortage>,
 }
 
 /// The result of the most recent try that found too few free permits.
 #[derive(Clone, Copy, Debug, Default)]
-struct Full {
+struct Shortage {
     /// The number of tries that had started before the permits were counted. The result applies only to those tries.
     arrived: u64,
     wanted: usize,
@@ -76,7 +76,7 @@ impl TryTicket {
             return Ok(());
         }
         let mut full = self.tries.full.subscribe();
-        let counts = |full: &Full| self.number < full.arrived && full.wanted <= wanted;
+        let counts = |full: &Shortage| self.number < full.arrived && full.wanted <= wanted;
         let turn = tokio::select! {
             biased;
             full = full.wait_for(counts) => return Err(full.map_or(0, |full| full.held)),
@@ -96,7 +96,7 @@ impl TryTicket {
     /// Ends this try's turn, and tells the waiting tries that fewer than `wanted` permits are free.
     pub(super) fn end_full(&mut self, wanted: usize, held: usize) {
         if let Some((_turn, arrived)) = self.turn.take() {
-            self.tries.full.send_replace(Full { arrived, wanted, held });
+            self.tries.full.send_replace(Shortage { arrived, wanted, held });
         }
     }
 

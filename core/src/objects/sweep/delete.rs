@@ -15,7 +15,7 @@ use std::sync::Arc;
 
 use tokio::sync::{Mutex, oneshot};
 
-use super::node::Garbage;
+use super::node::ExpiredNode;
 use super::report::Kind;
 use super::requests;
 use crate::context::{Context, PerClient};
@@ -27,11 +27,11 @@ use crate::session::{BatchedLink, Fault, Link, NodeMode, Refusal, Session, Write
 /// A lock that lets only one sweep of a client have pins at a time, because two sweeps in one session could not tell their pins
 /// apart.
 #[derive(Default)]
-struct Pinning(Arc<Mutex<()>>);
+struct PinLock(Arc<Mutex<()>>);
 
-impl PerClient for Pinning {
-    fn for_client(_: &Context) -> Pinning {
-        Pinning::default()
+impl PerClient for PinLock {
+    fn for_client(_: &Context) -> PinLock {
+        PinLock::default()
     }
 }
 
@@ -41,13 +41,14 @@ pub(super) async fn delete(
     context: &Context,
     session: Arc<Session>,
     link: Arc<BatchedLink>,
-    garbage: Arc<[Garbage]>,
+    garbage: Arc<[ExpiredNode]>,
 ) -> Result<Vec<Result<(), Refusal>>, Fault> {
-    let pinning = context.shared::<Pinning>().0.clone().lock_owned().await;
+    let pinning = context.shared::<PinLock>().0.clone().lock_owned().await;
     let (reply, outcomes) = oneshot::channel();
     let _detached = context.spawn(async move {
         let _pinning = pinning;
-        let pin = |node: &Garbage| (node.kind != Kind::Record).then(|| format!("{}/{SWEEP_PIN}", node.path));
+        let pin =
+            |node: &ExpiredNode| (node.kind != Kind::Record).then(|| format!("{}/{SWEEP_PIN}", node.path));
         let pins: Vec<_> = garbage.iter().map(pin).collect();
         let outcomes = pin_and_delete(&link, &garbage, &pins).await;
         let is_lost = outcomes.is_err();
@@ -67,7 +68,7 @@ pub(super) async fn delete(
 
 async fn pin_and_delete(
     link: &Link,
-    garbage: &[Garbage],
+    garbage: &[ExpiredNode],
     pins: &[Option<String>],
 ) -> Result<Vec<Result<(), Refusal>>, Fault> {
     let create = |path| Write::Create { path, data: b"", mode: NodeMode::Ephemeral };
@@ -79,7 +80,7 @@ async fn pin_and_delete(
     let paths: Vec<_> = pinned.iter().map(|index| garbage[*index].path.as_str()).collect();
     let found = requests::read(link, &paths, GROUP, |_, entry| (entry.czxid, entry.version)).await?;
     for (index, found) in pinned.iter().zip(found) {
-        let Garbage { czxid, version, .. } = garbage[*index];
+        let ExpiredNode { czxid, version, .. } = garbage[*index];
         outcomes[*index] =
             found.and_then(|found| (found == (czxid, version)).then_some(()).ok_or(Refusal::BadVersion));
     }
@@ -114,7 +115,7 @@ async fn pin_and_delete(
 }
 
 /// Returns the transaction that deletes the pin, the node's parts and the node itself (step 3).
-fn deletes<'a>(node: &'a Garbage, pin: Option<&'a str>) -> Vec<Write<'a>> {
+fn deletes<'a>(node: &'a ExpiredNode, pin: Option<&'a str>) -> Vec<Write<'a>> {
     let nodes =
         node.parts.iter().map(|(path, version, _)| (path, *version)).chain([(&node.path, node.version)]);
     let deletes = nodes.map(|(path, version)| Write::Delete { path, version: Some(version) });

@@ -1,9 +1,9 @@
 //! Deletes the expired nodes at and below a path, while clients go on using it.
 //!
 //! 1. `sync`, and read the node at the path.
-//! 2. List the children of the nodes that were read, and read them in pages of [`PAGE`] nodes, depth first. So the memory holds one page
-//!    and one list of names for each level.
-//!    Stripes are not read here: those of clients that are gone are merged into their counter (`counters/stripes.rs`).
+//! 2. List the children of the nodes that were read, and read them in pages of [`PAGE_SIZE`] nodes, depth first. So the memory
+//!    holds one page and one list of names for each level. Stripes are not read here: those of clients that are gone are merged
+//!    into their counter (`counters/stripes.rs`).
 //! 3. When all children of a page are done, find the expired nodes in it (`node.rs`), by the earliest time that the leader's
 //!    clock can show. Leave out those with an operator's ACL, which would be lost with them.
 //! 4. Delete them, each on condition that it is the node that was read, unchanged and without other children (`delete.rs`).
@@ -31,13 +31,13 @@ use crate::runtime::callback;
 use crate::session::{BatchedLink, Fault, Refusal, Session, time_probe};
 use crate::util::time::{BootInstant, Instant};
 
-use node::{Garbage, Node};
+use node::{ExpiredNode, Node};
 pub use options::SweepOptions;
 use report::Kind;
 pub use report::SweepReport;
 
 /// The number of nodes that are read, and deleted, at the same time.
-const PAGE: usize = 480;
+const PAGE_SIZE: usize = 480;
 
 /// The shortest time between two reports of the progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(200);
@@ -106,13 +106,13 @@ impl Sweep<'_> {
         Ok(())
     }
 
-    /// Lists the children of the page's next nodes. Takes as many nodes as have at most [`PAGE`] children in total, but at least
-    /// one.
+    /// Lists the children of the page's next nodes. Takes as many nodes as have at most [`PAGE_SIZE`] children in total, but at
+    /// least one.
     async fn list_children(&mut self, page: &mut Page) -> Result<()> {
         let (mut parents, mut children) = (Vec::new(), 0);
         for (index, (_, node)) in page.nodes.iter().enumerate().skip(page.listed) {
             children += node.children;
-            if children > PAGE && !parents.is_empty() {
+            if children > PAGE_SIZE && !parents.is_empty() {
                 break;
             }
             parents.extend((node.children > 0).then_some(index));
@@ -147,7 +147,7 @@ impl Sweep<'_> {
     async fn merge_stripes(&mut self, path: &str) -> Result<()> {
         let (now, dry_run) = (self.now(path).await?, self.options.dry_run);
         let merge = |_, link: Arc<BatchedLink>, _| async move {
-            requests::answered(merge_stripes(&link, path, now, dry_run).await)
+            requests::split_refusal(merge_stripes(&link, path, now, dry_run).await)
         };
         match self.request(merge).await? {
             Ok(merged) => {
@@ -161,7 +161,7 @@ impl Sweep<'_> {
 
     /// Reads the next page of children.
     async fn read_children(&mut self, page: &mut Page) -> Result<Page> {
-        let names = page.unread.split_off(page.unread.len().saturating_sub(PAGE));
+        let names = page.unread.split_off(page.unread.len().saturating_sub(PAGE_SIZE));
         let paths = Vec::from_iter(names.iter().map(|(parent, name)| page.nodes[*parent].1.child(name)));
         let paths = &Vec::from_iter(paths.iter().map(String::as_str));
         let read = |_, link: Arc<BatchedLink>, is_repeated| async move {
@@ -191,13 +191,14 @@ impl Sweep<'_> {
                 None => None,
             };
             match (expired, &mut above) {
-                (Some(kind), _) => garbage.push((parent, node.into_garbage(kind))),
+                (Some(kind), _) => garbage.push((parent, node.into_expired(kind))),
                 (None, Some(above)) => above.nodes[parent].1.note_remaining(node),
                 (None, None) => {}
             }
         }
-        let (parents, garbage): (Vec<_>, Vec<_>) = self.unprotected(garbage).await?.into_iter().unzip();
-        let garbage: Arc<[Garbage]> = garbage.into();
+        let (parents, garbage): (Vec<_>, Vec<_>) =
+            self.without_foreign_acls(garbage).await?.into_iter().unzip();
+        let garbage: Arc<[ExpiredNode]> = garbage.into();
         let mut swept = Vec::new();
         for ((parent, node), outcome) in parents.into_iter().zip(&*garbage).zip(self.delete(&garbage).await?)
         {
@@ -219,7 +220,10 @@ impl Sweep<'_> {
 
     /// Filters out the nodes with an ACL that this client could not recreate, such as one that an operator has set, and counts
     /// them as refused.
-    async fn unprotected(&mut self, garbage: Vec<(usize, Garbage)>) -> Result<Vec<(usize, Garbage)>> {
+    async fn without_foreign_acls(
+        &mut self,
+        garbage: Vec<(usize, ExpiredNode)>,
+    ) -> Result<Vec<(usize, ExpiredNode)>> {
         if garbage.is_empty() {
             return Ok(garbage);
         }
@@ -238,7 +242,7 @@ impl Sweep<'_> {
     }
 
     /// Deletes the nodes (step 4), and returns the outcome for each.
-    async fn delete(&self, garbage: &Arc<[Garbage]>) -> Result<Vec<Result<(), Refusal>>> {
+    async fn delete(&self, garbage: &Arc<[ExpiredNode]>) -> Result<Vec<Result<(), Refusal>>> {
         if self.options.dry_run || garbage.is_empty() {
             return Ok(vec![Ok(()); garbage.len()]);
         }

@@ -48,7 +48,7 @@ enum Content {
 
 /// An expired node that is to be deleted.
 #[derive(Debug)]
-pub(super) struct Garbage {
+pub(super) struct ExpiredNode {
     pub(super) kind: Kind,
     pub(super) path: String,
     pub(super) czxid: i64,
@@ -56,7 +56,7 @@ pub(super) struct Garbage {
     pub(super) parts: Vec<Versioned>,
 }
 
-impl Garbage {
+impl ExpiredNode {
     /// Returns whether the node is a directory or has a marker child (`session/link/containers.rs`).
     pub(super) fn may_be_container(&self) -> bool {
         self.kind == Kind::Directory || self.parts.iter().any(|(path, ..)| name_of(path) == KEPT)
@@ -146,8 +146,8 @@ impl Node {
         }
     }
 
-    pub(super) fn into_garbage(self, kind: Kind) -> Garbage {
+    pub(super) fn into_expired(self, kind: Kind) -> ExpiredNode {
         let Node { path, czxid, version, parts, .. } = self;
-        Garbage { kind, path, czxid, version, parts }
+        ExpiredNode { kind, path, czxid, version, parts }
     }
 }

@@ -2,18 +2,18 @@
 
 use futures_util::future::join_all;
 
-use super::node::Garbage;
+use super::node::ExpiredNode;
 use super::report::Kind;
 use crate::session::{ClientOptions, Entry, Fault, Link, Refusal, Write};
 
 /// The number of nodes whose writes share a transaction.
-const TRANSACTION: usize = 120;
+const NODES_PER_TRANSACTION: usize = 120;
 
 type Outcomes<T> = Result<Vec<Result<T, Refusal>>, Fault>;
 
 /// Lists the children of the nodes.
 pub(super) async fn list(link: &Link, paths: &[&str]) -> Outcomes<Vec<String>> {
-    link.children_of_all(paths).await.into_iter().map(answered).collect()
+    link.children_of_all(paths).await.into_iter().map(split_refusal).collect()
 }
 
 /// Reads the nodes, `group` per request, and keeps only what `keep` extracts from each.
@@ -27,7 +27,7 @@ pub(super) async fn read<T>(
     for paths in paths.chunks(group) {
         groups.push(async move {
             let entries = link.get_all(paths).await?.into_iter().zip(paths);
-            entries.map(|(entry, path)| answered(entry.map(|entry| keep(path, &entry)))).collect()
+            entries.map(|(entry, path)| split_refusal(entry.map(|entry| keep(path, &entry)))).collect()
         });
     }
     concatenated(join_all(groups).await)
@@ -37,7 +37,7 @@ pub(super) async fn read<T>(
 pub(super) async fn check_acl(
     link: &Link,
     options: &ClientOptions,
-    node: &Garbage,
+    node: &ExpiredNode,
 ) -> Result<Result<(), Refusal>, Fault> {
     // Skip the check where no ACL is worth preserving: a dedupe record's name is never reused, and the servers delete a miss
     // guard's keys anyway.
@@ -45,7 +45,7 @@ pub(super) async fn check_acl(
         return Ok(Ok(()));
     }
     let foreign = || Refusal::Other("its ACL is not the one that this client gives its nodes".to_owned());
-    Ok(match answered(link.acl(&node.path).await)? {
+    Ok(match split_refusal(link.acl(&node.path).await)? {
         Err(Refusal::NoNode) => Ok(()),
         acl => acl.and_then(|acl| options.can_recreate(&acl).then_some(()).ok_or_else(foreign)),
     })
@@ -53,7 +53,9 @@ pub(super) async fn check_acl(
 
 /// Applies each node's writes atomically. `writes` has one list for each node, which may be empty.
 pub(super) async fn write(link: &Link, writes: &[Vec<Write<'_>>]) -> Outcomes<()> {
-    concatenated(join_all(writes.chunks(TRANSACTION).map(|writes| write_together(link, writes))).await)
+    concatenated(
+        join_all(writes.chunks(NODES_PER_TRANSACTION).map(|writes| write_together(link, writes))).await,
+    )
 }
 
 /// Writes in one transaction, or, if that is refused, in one for each node.
@@ -65,11 +67,11 @@ async fn write_together(link: &Link, writes: &[Vec<Write<'_>>]) -> Outcomes<()> 
 }
 
 async fn transaction(link: &Link, writes: &[Write<'_>]) -> Result<Result<(), Refusal>, Fault> {
-    answered(link.multi(writes).await.map(drop).map_err(|fault| fault.fault))
+    split_refusal(link.multi(writes).await.map(drop).map_err(|fault| fault.fault))
 }
 
 /// Moves a refusal into the inner `Result`, so that `?` propagates only a lost connection or session.
-pub(super) fn answered<T>(outcome: Result<T, Fault>) -> Result<Result<T, Refusal>, Fault> {
+pub(super) fn split_refusal<T>(outcome: Result<T, Fault>) -> Result<Result<T, Refusal>, Fault> {
     match outcome {
         Err(Fault::Refused(refusal)) => Ok(Err(refusal)),
         outcome => outcome.map(Ok),

@@ -13,15 +13,15 @@ const MAX_REMEMBERED: usize = 1000;
 /// The limits for which the warning was given, as permits, period and burst. Paths are not kept, because there may be one per
 /// user.
 #[derive(Debug, Default)]
-pub(super) struct Collisions(Mutex<BTreeSet<(u64, i64, u64)>>);
+pub(super) struct LimitConflicts(Mutex<BTreeSet<(u64, i64, u64)>>);
 
-impl PerClient for Collisions {
-    fn for_client(_: &Context) -> Collisions {
-        Collisions::default()
+impl PerClient for LimitConflicts {
+    fn for_client(_: &Context) -> LimitConflicts {
+        LimitConflicts::default()
     }
 }
 
-impl Collisions {
+impl LimitConflicts {
     /// Warns unless one of the limits has collided before, so a program that keeps adjusting its limit is warned only once.
     pub(super) fn warn(&self, path: &ZnodePath, replaced: Limit, limit: Limit) {
         let mut known = self.0.lock();

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::caller::{Caller, Grant, Verdict};
-use super::collisions::Collisions;
+use super::collisions::LimitConflicts;
 use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -16,7 +16,7 @@ use crate::ledger::Ledger;
 use crate::limits::on_unreachable::OnUnreachable;
 use crate::limits::rate_limiter::decision::Decision;
 use crate::limits::rate_limiter::shared::{
-    Command, Limit, LimiterNode, Offer, Request, Reservation, WaitLimit,
+    Command, Limit, LimiterNode, Offer, Request, RequestOutcome, WaitLimit,
 };
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
@@ -50,8 +50,8 @@ impl Driver {
     }
 
     /// Returns whether a request has been pending for at least `time`.
-    pub(crate) fn has_asked_for(&self, time: Duration) -> bool {
-        self.scheduler.lock().asking_since().is_some_and(|since| since.elapsed() >= time)
+    pub(crate) fn has_request_older_than(&self, time: Duration) -> bool {
+        self.scheduler.lock().request_started().is_some_and(|since| since.elapsed() >= time)
     }
 
     /// Returns the state that the client must remember after dropping this idle driver, or `None` if there is none.
@@ -67,7 +67,7 @@ impl Driver {
         }
         let replaced = self.scheduler.lock().set_offer(limit, BootInstant::now());
         if let Some(replaced) = replaced {
-            context.shared::<Collisions>().warn(&self.path, replaced, limit);
+            context.shared::<LimitConflicts>().warn(&self.path, replaced, limit);
         }
     }
 
@@ -156,7 +156,7 @@ impl Driver {
             tokio::select! {
                 outcome = outcome => {
                     pending = None;
-                    self.answer(&context, self.learn(|scheduler| scheduler.handle_answer(outcome, Instant::now(), random::fraction())));
+                    self.answer(&context, self.update_state(|scheduler| scheduler.handle_answer(outcome, Instant::now(), random::fraction())));
                 }
                 () = tokio::time::sleep(wake_after.unwrap_or(MAX_SLEEP).min(MAX_SLEEP)) => {}
                 () = self.wake.notified() => {}
@@ -184,17 +184,17 @@ impl Driver {
     }
 
     /// Applies the result of a [`read`](Driver::read), and returns whether `permits` would be granted now.
-    pub(crate) fn peek_at(&self, context: &Context, permits: u64, seen: Reservation) -> Decision {
+    pub(crate) fn peek_at(&self, context: &Context, permits: u64, seen: RequestOutcome) -> Decision {
         let now = now(context);
         if let Some(limit) = seen.reservations.limit().filter(|_| seen.is_assumed) {
             // Decide on a temporary scheduler. The node has no limit yet, and other callers must not see the one that this peek
             // assumed.
             let mut other = Scheduler::new(Offer { limit, made: context.created() });
-            other.learn(seen.reservations, seen.decided, &mut Vec::new());
+            other.update_state(seen.reservations, seen.decided, &mut Vec::new());
             let allowed = other.peek(permits, now, true).unwrap_or(false);
             return other.decision(permits, allowed, now);
         }
-        self.take_in(seen);
+        self.store_node_state(seen);
         let scheduler = self.scheduler.lock();
         let allowed = scheduler.peek(permits, now, true).unwrap_or(false);
         scheduler.decision(permits, allowed, now)
@@ -213,7 +213,7 @@ impl Driver {
     }
 
     /// Starts a read of the node's state. If the node has no limit yet, the result assumes `limit`.
-    pub(crate) fn read(&self, context: &Arc<Context>, limit: Limit) -> Result<Answer<Reservation>> {
+    pub(crate) fn read(&self, context: &Arc<Context>, limit: Limit) -> Result<Answer<RequestOutcome>> {
         // Offer this client's limit with the read. Otherwise a program that peeks before each acquire would never replace a
         // stored limit whose offer has lapsed (`shared/renewal.rs`).
         let own = self.scheduler.lock().offer().filter(|own| own.limit == limit);
@@ -250,7 +250,7 @@ impl Driver {
         let refunded = self.change(context, deadline, request).await;
         if refunded.as_ref().is_err_and(|error| error.code() != ErrorCode::Indeterminate) {
             // Undo the refund locally, so that the caller can retry it. Nothing was written.
-            self.scheduler.lock().take_back_refund(usages);
+            self.scheduler.lock().undo_refund(usages);
         }
         refunded
     }
@@ -276,7 +276,7 @@ impl Driver {
             Err(error) => Err(error),
         };
         if settled.as_ref().is_err_and(|error| error.code() != ErrorCode::Indeterminate) {
-            self.scheduler.lock().take_back_settlement(usages);
+            self.scheduler.lock().undo_settlement(usages);
         }
         settled
     }
@@ -286,42 +286,42 @@ impl Driver {
     async fn change(&self, context: &Arc<Context>, deadline: Deadline, request: Request) -> Result<()> {
         let answer = self.ledger.request(context, deadline, request, |caller| caller)?;
         let seen = answer.await.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered")))?;
-        self.reconsider(context, seen);
+        self.reschedule_waiters(context, seen);
         Ok(())
     }
 
     /// Stores the node's state after a change that may have freed permits, and wakes the driver's task to serve the waiters.
-    fn reconsider(&self, context: &Context, seen: Reservation) {
-        self.take_in(seen);
+    fn reschedule_waiters(&self, context: &Context, seen: RequestOutcome) {
+        self.store_node_state(seen);
         let now = now(context);
-        self.scheduler.lock().reconsider(now);
+        self.scheduler.lock().reschedule_waiters(now);
         self.wake.notify_one();
     }
 
-    fn take_in(&self, Reservation { reservations, decided, is_assumed, .. }: Reservation) {
+    fn store_node_state(&self, RequestOutcome { reservations, decided, is_assumed, .. }: RequestOutcome) {
         if is_assumed {
             return self.scheduler.lock().forget_node();
         }
         let mut verdicts = Vec::new();
-        self.learn(|scheduler| scheduler.learn(reservations, decided, &mut verdicts));
+        self.update_state(|scheduler| scheduler.update_state(reservations, decided, &mut verdicts));
         fail(verdicts);
     }
 
-    /// Runs `learn` on the locked scheduler, and logs a message if that changed the limit in force.
-    fn learn<T>(&self, learn: impl FnOnce(&mut Scheduler) -> T) -> T {
+    /// Runs `update` on the locked scheduler, and logs a message if that changed the limit in force.
+    fn update_state<T>(&self, update: impl FnOnce(&mut Scheduler) -> T) -> T {
         let mut scheduler = self.scheduler.lock();
         let before = scheduler.limit();
-        let learnt = learn(&mut scheduler);
+        let result = update(&mut scheduler);
         let (limit, offer) = (scheduler.limit(), scheduler.offer());
         drop(scheduler);
-        let Some(Offer { limit: own, .. }) = offer.filter(|_| !limit.is_same(&before)) else { return learnt };
+        let Some(Offer { limit: own, .. }) = offer.filter(|_| !limit.is_same(&before)) else { return result };
         if limit.is_same(&own) {
             tracing::info!(node = self.path.as_str(), %limit, "the limit of this client is in force again");
         } else {
             let path = self.path.as_str();
             tracing::warn!(node = path, %limit, %own, "a newer client or an update has set another limit");
         }
-        learnt
+        result
     }
 
     fn fail_all(&self, error: &Error) {

@@ -15,7 +15,7 @@ use crate::path::ZnodePath;
 use crate::util::time::{BootInstant, Instant};
 
 /// Creating a driver also evicts the idle drivers, but only once the client knows at least this many limiters.
-const MIN_TIDIED: usize = 1024;
+const MIN_LEN_TO_EVICT: usize = 1024;
 
 /// The limiters of one client.
 #[derive(Debug)]
@@ -23,21 +23,21 @@ pub(crate) struct Drivers {
     ledgers: Arc<Ledgers<LimiterNode>>,
     /// The time at which the client was made.
     made: BootInstant,
-    known: Arc<Mutex<Known>>,
+    known: Arc<Mutex<DriverTable>>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct DriverTable {
     drivers: BTreeMap<ZnodePath, Arc<Driver>>,
     idle: BTreeMap<ZnodePath, IdleState>,
     /// The number of limiters that were left after the last eviction.
     tidied: usize,
 }
 
-impl Known {
+impl DriverTable {
     /// Replaces each idle driver that has no handle with its smaller [`IdleState`], and drops the states whose permits have all
     /// left the window.
-    fn tidy(&mut self) {
+    fn evict_idle(&mut self) {
         let now = Instant::now();
         self.idle.retain(|_, state| state.until > now);
         self.drivers.retain(|path, driver| {
@@ -57,9 +57,9 @@ impl Known {
 
 impl PerClient for Drivers {
     fn for_client(context: &Context) -> Drivers {
-        let (ledgers, known) = (context.shared(), Arc::<Mutex<Known>>::default());
+        let (ledgers, known) = (context.shared(), Arc::<Mutex<DriverTable>>::default());
         let (tidied, closed) = (known.clone(), known.clone());
-        when_idle(context, move || tidied.lock().tidy());
+        when_idle(context, move || tidied.lock().evict_idle());
         let (supervisor, patience) = (context.supervisor().clone(), context.options().session_timeout / 2);
         context.first_at_close(async move {
             let is_connected = supervisor.session_now().is_some_and(|session| session.linked_now().is_some());
@@ -81,8 +81,8 @@ impl Drivers {
         }
         // Evict idle drivers here too. The `when_idle` hook runs only while the client writes, and peeks and refusals write
         // nothing.
-        if known.len() >= MIN_TIDIED.max(2 * known.tidied) {
-            known.tidy();
+        if known.len() >= MIN_LEN_TO_EVICT.max(2 * known.tidied) {
+            known.evict_idle();
         }
         let new = || Scheduler::new(Offer { limit, made: self.made });
         let scheduler = known.idle.remove(path).map_or_else(new, Scheduler::resumed);

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use crate::limits::rate_limiter::shared::{Limit, Reservations, Slot, Standing, Usage, micros};
+use crate::limits::rate_limiter::shared::{Limit, Reservations, Slot, SlotStatus, Usage, micros};
 use crate::session::Moment;
 
 #[derive(Debug, Default)]
@@ -22,7 +22,7 @@ pub(super) struct PermitCache {
 const MAX_REPORTED: usize = 256;
 
 /// How many of the newest entries in `reported` are never merged with their neighbours.
-const UNMERGED: usize = 16;
+const UNMERGED_SLOTS: usize = 16;
 
 impl PermitCache {
     /// Creates a cache from the refundable permits that [`used`](PermitCache::used) returned for an earlier cache.
@@ -83,7 +83,7 @@ impl PermitCache {
             slot.permits -= taken;
             let is_empty = slot.permits == 0;
             // Record used permits as certain, so that a change of the limit cannot void them.
-            let slot = Slot { permits: taken, standing: Standing::Certain, ..*slot };
+            let slot = Slot { permits: taken, status: SlotStatus::Certain, ..*slot };
             self.note_use(slot, Some(now.latest));
             if is_empty {
                 self.slots.pop_front();
@@ -130,7 +130,7 @@ impl PermitCache {
     ///   unused.
     /// - Places beyond the end of the node's queue, which are also reported as unused. Callers ahead of them have given up, so a
     ///   new request will get an earlier place.
-    pub(super) fn compare_with(&mut self, node: &Reservations) {
+    pub(super) fn remove_obsolete(&mut self, node: &Reservations) {
         let is_paused = |slot: &&Slot| !slot.is_valid_in(node.epoch()) && slot.is_counted_in(node.epoch());
         self.unreported.extend(self.slots.iter().filter(is_paused).map(|&slot| Usage { slot, until: None }));
         self.slots.retain(|slot| slot.is_valid_in(node.epoch()));
@@ -148,7 +148,7 @@ impl PermitCache {
         if !self.slots.iter().any(|slot| is_due_at(slot, now.latest)) {
             return Vec::new();
         }
-        let soon = now.latest.saturating_add(limit.reach() / 4);
+        let soon = now.latest.saturating_add(limit.max_reserve_ahead() / 4);
         let (claims, others): (VecDeque<_>, _) = self.slots.drain(..).partition(|slot| is_due_at(slot, soon));
         self.slots = others;
         claims.into()
@@ -184,7 +184,7 @@ impl PermitCache {
             if counted < slot.until {
                 self.reserved_early.push(Usage { slot, until: Some(counted) });
             }
-            Slot { until: slot.until.min(counted), standing: Standing::Unsettled, ..slot }
+            Slot { until: slot.until.min(counted), status: SlotStatus::Unsettled, ..slot }
         };
         taken.into_iter().map(detach).collect()
     }
@@ -206,7 +206,7 @@ impl PermitCache {
             self.reported.pop_front();
         }
         self.reported.push_back(slot);
-        let Some(index) = self.reported.len().checked_sub(UNMERGED + 2) else { return };
+        let Some(index) = self.reported.len().checked_sub(UNMERGED_SLOTS + 2) else { return };
         let [first, next] = [index, index + 1].map(|index| self.reported[index]);
         if (first.epoch, limit.rounded(first.until)) == (next.epoch, limit.rounded(next.until)) {
             // Merge the two entries, and clear `start`. The burst window counts them at different times, so the merged entry
@@ -261,7 +261,7 @@ impl PermitCache {
     }
 
     fn note_use(&mut self, slot: Slot, used: Option<i64>) {
-        let kind = |slot: &Slot, used: Option<i64>| (slot.until, slot.standing, slot.epoch, used.is_some());
+        let kind = |slot: &Slot, used: Option<i64>| (slot.until, slot.status, slot.epoch, used.is_some());
         match self.unreported.last_mut() {
             Some(last) if kind(&last.slot, last.until) == kind(&slot, used) => {
                 last.slot.permits += slot.permits;

@@ -33,7 +33,7 @@ pub(super) struct Prefetch {
     /// The time at which permits were granted last.
     granted: Option<Instant>,
     /// `true` if the last call came within one slot of the last grant, so that it would have used a prefetched permit.
-    is_back: bool,
+    is_quick_repeat: bool,
 }
 
 impl Prefetch {
@@ -45,14 +45,14 @@ impl Prefetch {
             estimate: DecayingSum::new(period * 10),
             max: max as f64,
             granted: None,
-            is_back: false,
+            is_quick_repeat: false,
         }
     }
 
     /// Notes that a caller asked for permits, whose slots would be `slot_length` long.
     pub(super) fn note_asked(&mut self, permits: u64, now: Instant, slot_length: Duration) {
         self.asked.add(permits as f64, now);
-        self.is_back = self.granted.is_some_and(|at| now.saturating_duration_since(at) < slot_length);
+        self.is_quick_repeat = self.granted.is_some_and(|at| now.saturating_duration_since(at) < slot_length);
     }
 
     /// Notes that prefetched permits were used.
@@ -80,7 +80,7 @@ impl Prefetch {
     /// Returns whether the callers seem to be acquiring in a loop, so that they will use the next permits as soon as these are
     /// free.
     pub(super) fn is_in_loop(&self, now: Instant) -> bool {
-        self.is_back && self.estimate.at(now) > -self.max / 2.0
+        self.is_quick_repeat && self.estimate.at(now) > -self.max / 2.0
     }
 
     /// Returns how many of the currently free permits to prefetch, given that they expire after `slot_length`.

@@ -9,9 +9,9 @@
 //!    without values removes the override.
 //! 3. An update does not offer the client's own limit, because it may come from an administration tool. If the node has no offer
 //!    yet, it records which parts the update has set, and the first offer supplies the other parts.
-//! 4. A change begins another [`Epoch`]. Permits that were reserved for more than [`GRACE`] after it are void, and their clients ask
-//!    again, so that nobody waits for the time that an old limit has given them. A client learns of a change in time because it uses
-//!    no permit unless it has seen the node within [`KNOWN_FOR`].
+//! 4. A change begins another [`Epoch`]. Permits that were reserved for more than [`LIMIT_CHANGE_GRACE`] after it are void, and
+//!    their clients ask again, so that nobody waits for the time that an old limit has given them. A client learns of a change in
+//!    time because it uses no permit unless it has seen the node within [`MAX_STATE_AGE_TO_GRANT`].
 
 use std::time::Duration;
 
@@ -21,13 +21,13 @@ use crate::session::Moment;
 use crate::util::time::BootInstant;
 
 /// The time for which a client may use its permits without reading the node again.
-pub(crate) const KNOWN_FOR: Duration = Duration::from_secs(3);
+pub(crate) const MAX_STATE_AGE_TO_GRANT: Duration = Duration::from_secs(3);
 
 /// The length of the longest slot that a client may ask for.
 pub(crate) const LONGEST_SLOT: Duration = Duration::from_secs(4);
 
 /// The time after a change of the limit in which clients may still use permits that they reserved under the old one.
-pub(crate) const GRACE: Duration = KNOWN_FOR.saturating_add(LONGEST_SLOT);
+pub(crate) const LIMIT_CHANGE_GRACE: Duration = MAX_STATE_AGE_TO_GRANT.saturating_add(LONGEST_SLOT);
 
 /// A limit that a client proposes to the node. The offer of the newest client wins (step 1).
 #[derive(Clone, Copy, Debug)]
@@ -111,7 +111,7 @@ impl Configuration {
         let in_force = match before.named {
             // Combine the updated parts with the offered limit. That fails only if a fractional number of permits makes the
             // period too long, so fall back to the slowest valid limit.
-            Some(parts) => before.in_force.only(parts).apply(limit).unwrap_or(Limit::SLOWEST),
+            Some(parts) => before.in_force.change_of(parts).apply(limit).unwrap_or(Limit::SLOWEST),
             None if before.is_updated => before.in_force,
             None => offered,
         };

@@ -17,11 +17,11 @@ const MAX_SLOT_LENGTH: Duration = Duration::from_secs(1);
 
 /// Slots can be reserved at least this many microseconds ahead, however short the window is. The waits of busy clients stay below
 /// this, so they get slots directly and need no second write to claim a place.
-const MIN_REACH: i64 = 3_000_000;
+const MIN_RESERVE_AHEAD: i64 = 3_000_000;
 
 /// When permits are spread evenly, those within this many microseconds share one slot, because timers are no more precise than
 /// that.
-const MAX_GRAIN: i64 = 5000;
+const MAX_SHARED_SLOT_SPAN: i64 = 5000;
 
 /// The largest factor by which the period is stretched to turn a fractional number of permits into a whole one.
 const MAX_FACTOR: u32 = 1000;
@@ -55,7 +55,7 @@ impl Limit {
 
     /// Returns this limit with another number of permits, which may have a fraction, and the default burst.
     pub(crate) fn with_permits(self, permits: f64) -> Result<Limit> {
-        let (permits, per) = Limit::whole(permits, Duration::from_micros(self.given_per as u64))?;
+        let (permits, per) = Limit::to_whole_permits(permits, Duration::from_micros(self.given_per as u64))?;
         Ok(Limit { given_per: self.given_per, ..Limit::new(permits, per)? })
     }
 
@@ -73,7 +73,7 @@ impl Limit {
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if `permits` is out of range, or no valid period makes it a whole number.
-    pub(crate) fn whole(permits: f64, per: Duration) -> Result<(u64, Duration)> {
+    pub(crate) fn to_whole_permits(permits: f64, per: Duration) -> Result<(u64, Duration)> {
         let is_whole = |number: f64| (number - number.round()).abs() < 1e-6 && number.round() >= 1.0;
         let value = match permits.fract() == 0.0 {
             true => ArgumentValue::Integer(permits as i128),
@@ -113,7 +113,7 @@ impl Limit {
     }
 
     /// Returns a change that sets only `parts`, to the values that were originally specified for this limit.
-    pub(super) fn only(&self, parts: Parts) -> LimitChange {
+    pub(super) fn change_of(&self, parts: Parts) -> LimitChange {
         let permits = self.permits as f64 * self.given_per as f64 / self.per as f64;
         LimitChange {
             permits: parts.has(Parts::PERMITS).then_some(permits),
@@ -149,8 +149,8 @@ impl Limit {
 
     /// Returns how far ahead slots can be reserved, in microseconds. That is a little more than one window, because the node
     /// stores at most two windows' worth of permits. A caller that must wait longer gets a place in the queue instead of a slot.
-    pub(crate) fn reach(&self) -> i64 {
-        (self.shortest() + self.shortest() / 8).max(MIN_REACH)
+    pub(crate) fn max_reserve_ahead(&self) -> i64 {
+        (self.shortest() + self.shortest() / 8).max(MIN_RESERVE_AHEAD)
     }
 
     /// Rounds `moment` up to the precision with which the main window stores times.
@@ -178,8 +178,8 @@ impl Limit {
 
     /// Returns how many permits share one slot when permits are spread evenly. That is 1 unless several become free within a few
     /// milliseconds.
-    pub(crate) fn group(&self) -> u64 {
-        let grain = MAX_GRAIN.min(self.length() / 200);
+    pub(crate) fn permits_per_slot(&self) -> u64 {
+        let grain = MAX_SHARED_SLOT_SPAN.min(self.length() / 200);
         (self.permits as u128 * grain as u128 / self.per as u128).max(1) as u64
     }
 
@@ -343,15 +343,18 @@ mod tests {
             (1.0 / 3600.0, (1, 3600 * second)),
         ];
         for (permits, expected) in cases {
-            let (whole, per) = Limit::whole(permits, second).unwrap();
+            let (whole, per) = Limit::to_whole_permits(permits, second).unwrap();
             assert_eq!(whole, expected.0);
             assert!(per.abs_diff(expected.1) < Duration::from_micros(1), "{permits}: {per:?}");
         }
         for permits in [0.0, -1.0, f64::NAN, f64::INFINITY, 1_000_001.0, 1e-9, 2.0_f64.sqrt()] {
-            let error = Limit::whole(permits, second).unwrap_err();
+            let error = Limit::to_whole_permits(permits, second).unwrap_err();
             assert!(error.message().starts_with("permits "), "{error}");
         }
-        assert_eq!(Limit::whole(3.0, Duration::MAX).unwrap_err().code(), ErrorCode::InvalidArgument);
+        assert_eq!(
+            Limit::to_whole_permits(3.0, Duration::MAX).unwrap_err().code(),
+            ErrorCode::InvalidArgument
+        );
     }
 
     #[test]

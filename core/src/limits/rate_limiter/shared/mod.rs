@@ -9,9 +9,9 @@ mod reservations;
 mod slot;
 mod window;
 
-pub(crate) use configuration::{KNOWN_FOR, LONGEST_SLOT, Offer};
+pub(crate) use configuration::{LONGEST_SLOT, MAX_STATE_AGE_TO_GRANT, Offer};
 pub(crate) use limit::{Limit, LimitChange, MAX_PERMITS};
 pub(crate) use node::{LimiterNode, describe, expiry};
-pub(crate) use request::{Command, Demand, Request, Reservation, WaitLimit, micros};
+pub(crate) use request::{Command, Demand, Request, RequestOutcome, WaitLimit, micros};
 pub(crate) use reservations::Reservations;
-pub(crate) use slot::{Slot, Standing, Usage};
+pub(crate) use slot::{Slot, SlotStatus, Usage};

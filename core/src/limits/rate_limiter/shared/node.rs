@@ -17,19 +17,20 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::configuration::{Configuration, Epoch, GRACE};
+use super::configuration::{Configuration, Epoch, LIMIT_CHANGE_GRACE};
 use super::limit::{Limit, Parts};
-use super::request::{Request, Reservation, micros};
+use super::request::{Request, RequestOutcome, micros};
 use super::reservations::Reservations;
-use super::window::{MANY, Run, Window};
+use super::window::{FILLS_ANY_WINDOW, Run, Window};
 use crate::error::{Result, shown};
 use crate::format::{Format, Spelling};
 use crate::ledger::Model;
 use crate::session::Moment;
 use crate::util::time::{BootInstant, Instant};
 
-/// The node's format. Two releases wrote different layouts as version 1, and [`with_offer`] converts the earlier one. This client
-/// writes the later layout and keeps the number 1, because clients of that release may share the node and reject anything else.
+/// The node's format. Two releases wrote different layouts as version 1, and [`upgrade_layout`] converts the earlier one. This
+/// client writes the later layout and keeps the number 1, because clients of that release may share the node and reject anything
+/// else.
 const FORMAT: Format = Format { name: "zkcoord rate limiter ", version: 1, spelling: Spelling::Digits };
 
 /// The suffix of the `changed at` field while a limit set by `update` is in force.
@@ -42,15 +43,15 @@ pub(crate) struct LimiterNode;
 impl LimiterNode {
     /// Returns the state in these bytes, if a rate limiter of a known version wrote them.
     fn read(self, data: &[u8]) -> Option<Reservations> {
-        parse(&with_offer(str::from_utf8(data).ok()?)?)
+        parse(&upgrade_layout(str::from_utf8(data).ok()?)?)
     }
 }
 
 impl Model for LimiterNode {
     type State = Reservations;
     type Change = Request;
-    type Outcome = Reservation;
-    type Reply = oneshot::Sender<Result<Reservation>>;
+    type Outcome = RequestOutcome;
+    type Reply = oneshot::Sender<Result<RequestOutcome>>;
 
     const NOUN: &'static str = "rate limiter";
     const TIMED: bool = true;
@@ -75,10 +76,10 @@ impl Model for LimiterNode {
     /// Writes a line with the limit in force, one with the limit that clients offered last, one with other moments, and one for each
     /// window: `at most 100 in 1000000 us: 1700000000000000*12 +5000*3`, the moments until which permits may be used, and how many.
     fn encode(&self, reservations: &Reservations) -> Vec<u8> {
-        let Some(mut text) = head(reservations) else { return Vec::new() };
-        let soon = reservations.written.saturating_add(micros(GRACE));
+        let Some(mut text) = encode_header(reservations) else { return Vec::new() };
+        let soon = reservations.written.saturating_add(micros(LIMIT_CHANGE_GRACE));
         for window in &reservations.windows {
-            text.push_str(&line(window, &listed(window, soon)));
+            text.push_str(&encode_window(window, &runs_to_store(window, soon)));
         }
         text.into_bytes()
     }
@@ -93,7 +94,7 @@ impl Model for LimiterNode {
         reservations: &mut Reservations,
         request: &Request,
         now: Moment,
-    ) -> Result<(Reservation, bool)> {
+    ) -> Result<(RequestOutcome, bool)> {
         reservations.apply(request, now, Instant::now(), BootInstant::now())
     }
 }
@@ -108,7 +109,7 @@ pub(crate) fn describe(data: &[u8]) -> Option<String> {
     let Some(reservations) = LimiterNode.read(data) else { return FORMAT.describe_newer(data) };
     let Configuration { in_force: limit, is_updated, named, .. } = reservations.configuration?;
     if let Some(parts) = named {
-        return Some(format!("not in use, {}{BY_UPDATE}", limit.only(parts)));
+        return Some(format!("not in use, {}{BY_UPDATE}", limit.change_of(parts)));
     }
     let per = shown(Duration::from_micros(limit.per.unsigned_abs()));
     let burst = if limit.burst == limit.permits { String::new() } else { format!(", burst {}", limit.burst) };
@@ -122,7 +123,7 @@ fn limit_in(title: &str) -> Option<&str> {
 
 /// Returns the text of a node in the later layout of version 1. The earlier one lacks the second and the third line. Its limit becomes
 /// an offer that is older than any client's, and its windows stay as they are.
-fn with_offer(text: &str) -> Option<Cow<'_, str>> {
+fn upgrade_layout(text: &str) -> Option<Cow<'_, str>> {
     let (title, rest) = text.split_once('\n')?;
     if rest.starts_with("offered at ") {
         return Some(text.into());
@@ -132,7 +133,7 @@ fn with_offer(text: &str) -> Option<Cow<'_, str>> {
 }
 
 /// Returns the lines in front of the windows.
-fn head(reservations: &Reservations) -> Option<String> {
+fn encode_header(reservations: &Reservations) -> Option<String> {
     let Configuration { in_force, is_updated, named, offered, made, epoch: Epoch(changed) } =
         reservations.configuration?;
     let header = FORMAT.header();
@@ -147,7 +148,7 @@ fn head(reservations: &Reservations) -> Option<String> {
 
 /// Returns the runs to store for `window`: its latest permits, preceded by one run that summarizes any earlier ones (see the
 /// module docs).
-fn listed(window: &Window, soon: i64) -> Vec<Run> {
+fn runs_to_store(window: &Window, soon: i64) -> Vec<Run> {
     let (mut listed, mut room) = (Vec::new(), 2 * window.max());
     let mut earlier: Option<Run> = None;
     for Run { moment, permits } in window.runs().rev() {
@@ -166,14 +167,15 @@ fn listed(window: &Window, soon: i64) -> Vec<Run> {
         // may include permits that were already used. So a later run is stored with an unknown count, which fills the window,
         // keeps the run first, and protects it from being voided.
         let is_near = moment <= window.round_up(soon);
-        let is_known = is_near && permits < MANY / 2 && counted > 0 && window.round_up(counted) == moment;
+        let is_known =
+            is_near && permits < FILLS_ANY_WINDOW / 2 && counted > 0 && window.round_up(counted) == moment;
         listed.push(Run { moment: if is_known { counted } else { moment }, permits: 0 });
     }
     listed.reverse();
     listed
 }
 
-fn line(window: &Window, runs: &[Run]) -> String {
+fn encode_window(window: &Window, runs: &[Run]) -> String {
     let mut line = format!("at most {} in {} us:", window.max(), window.length());
     let mut before = None;
     for Run { moment, permits } in runs {
@@ -213,10 +215,10 @@ fn parse(text: &str) -> Option<Reservations> {
         written: moment(written)?,
     };
     // Accept only text that this client would write in the same way. Anything else comes from another program.
-    let mut rest = text.strip_prefix(&head(&reservations)?)?;
+    let mut rest = text.strip_prefix(&encode_header(&reservations)?)?;
     for window in &mut reservations.windows {
         let runs = read_runs(lines.next()?)?;
-        rest = rest.strip_prefix(&line(window, &runs))?;
+        rest = rest.strip_prefix(&encode_window(window, &runs))?;
         fill(window, &runs)?;
     }
     rest.is_empty().then_some(reservations)
@@ -232,11 +234,11 @@ fn read_runs(line: &str) -> Option<Vec<Run>> {
     line.split_once(':')?.1.split_ascii_whitespace().map(read).collect()
 }
 
-/// Adds the parsed runs to the window. Returns `None` if [`listed`] cannot have produced them.
+/// Adds the parsed runs to the window. Returns `None` if [`runs_to_store`] cannot have produced them.
 fn fill(window: &mut Window, mut runs: &[Run]) -> Option<()> {
     if let [Run { moment, permits: 0 }, later @ ..] = runs {
         let number = u64::try_from(window.round_up(*moment) - moment).ok().filter(|number| *number > 0);
-        window.add(number.unwrap_or(MANY), *moment);
+        window.add(number.unwrap_or(FILLS_ANY_WINDOW), *moment);
         runs = later;
     }
     let is_valid = runs.iter().all(|run| run.permits > 0 && window.round_up(run.moment) == run.moment)

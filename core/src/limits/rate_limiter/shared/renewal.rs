@@ -1,8 +1,8 @@
 //! When the offer in a limiter's node was last renewed.
 //!
 //! Clients of earlier releases share the node and refuse any new field. So the offer's age goes into the last four digits of the time
-//! of the last write: [`MARK`] plus the age in seconds. Any other digits mean that the write itself renewed the offer. That suits the
-//! earlier releases, whose writes do not show which limit they want: no offer lapses while they use the limiter.
+//! of the last write: [`AGE_OFFSET`] plus the age in seconds. Any other digits mean that the write itself renewed the offer. That
+//! suits the earlier releases, whose writes do not show which limit they want: no offer lapses while they use the limiter.
 //!
 //! By chance, one in 10,000 writes of an earlier release looks like a lapsed offer. The offer's client restores it with its next
 //! request.
@@ -16,8 +16,8 @@ pub(super) const RENEW_AFTER: i64 = 5;
 /// waiting sends a request only every ten seconds, and renews only offers older than [`RENEW_AFTER`].
 pub(super) const LAPSE_AFTER: i64 = 20;
 
-const DIGITS: i64 = 10_000;
-const MARK: i64 = 7300;
+const AGE_MODULUS: i64 = 10_000;
+const AGE_OFFSET: i64 = 7300;
 
 /// Returns the age at `now`, in seconds, of the offer in a node that was `written` at this time.
 pub(super) fn age(written: i64, now: i64) -> i64 {
@@ -26,16 +26,16 @@ pub(super) fn age(written: i64, now: i64) -> i64 {
 
 /// Returns the timestamp to store for a write at `now`, with the offer's `age` encoded in its last digits. The timestamp is at
 /// most 13 ms before `now`, and never after it.
-pub(super) fn stamp(now: i64, age: i64) -> i64 {
-    if age == 0 || now < DIGITS {
+pub(super) fn timestamp_with_age(now: i64, age: i64) -> i64 {
+    if age == 0 || now < AGE_MODULUS {
         return now - stored_age(now);
     }
-    let marked = (now / DIGITS - 1) * DIGITS + MARK;
+    let marked = (now / AGE_MODULUS - 1) * AGE_MODULUS + AGE_OFFSET;
     marked + (age - (now / SECOND - marked / SECOND)).min(LAPSE_AFTER)
 }
 
 fn stored_age(written: i64) -> i64 {
-    Some(written % DIGITS - MARK).filter(|age| (0..=LAPSE_AFTER).contains(age)).unwrap_or(0)
+    Some(written % AGE_MODULUS - AGE_OFFSET).filter(|age| (0..=LAPSE_AFTER).contains(age)).unwrap_or(0)
 }
 
 #[cfg(test)]
@@ -44,9 +44,9 @@ mod tests {
 
     #[test]
     fn every_age_is_read_back_at_any_time() {
-        for now in 100 * SECOND - DIGITS..100 * SECOND + 2 * DIGITS {
+        for now in 100 * SECOND - AGE_MODULUS..100 * SECOND + 2 * AGE_MODULUS {
             for seconds in [0, 1, 19, 20, 5000] {
-                let written = stamp(now, seconds);
+                let written = timestamp_with_age(now, seconds);
                 assert!((now - 13_000..=now).contains(&written));
                 assert_eq!(age(written, now).min(LAPSE_AFTER), seconds.min(LAPSE_AFTER), "at {now}");
             }

@@ -117,7 +117,7 @@ impl Request {
 
 /// The answer to a [`Request`].
 #[derive(Debug)]
-pub(crate) struct Reservation {
+pub(crate) struct RequestOutcome {
     pub(crate) slots: Vec<Slot>,
     /// The tickets of the demands that would be met too late, in ascending order.
     pub(crate) refused: Vec<u64>,

@@ -4,23 +4,23 @@ mod pause;
 
 use std::time::Duration;
 
-use super::configuration::{Configuration, Epoch, GRACE, Offer};
+use super::configuration::{Configuration, Epoch, LIMIT_CHANGE_GRACE, Offer};
 use super::limit::{Limit, SLOTS_PER_WINDOW};
 use super::renewal::{self, LAPSE_AFTER, RENEW_AFTER};
-use super::request::{Command, Request, Reservation, micros};
-use super::slot::{Slot, Standing, Usage};
-use super::window::{MANY, Window};
+use super::request::{Command, Request, RequestOutcome, micros};
+use super::slot::{Slot, SlotStatus, Usage};
+use super::window::{FILLS_ANY_WINDOW, Window};
 use crate::error::Result;
 use crate::session::Moment;
 use crate::util::time::{BootInstant, Instant};
 
 /// A client whose callers acquire in a loop reserves at least this many microseconds' worth of permits per write. The node is
 /// then written about 50 times a second, which leaves gaps for the writes of clients with higher latency.
-const SHORTEST_TURN: i64 = 20_000;
+const MIN_LOOP_SHARE: i64 = 20_000;
 
 /// Roughly how many microseconds ahead permits are reserved when all clients acquire in a loop. If the window is shorter than
 /// this, the window's length is used instead.
-const AHEAD: i64 = 1_000_000;
+const LOOP_PREFETCH_AHEAD: i64 = 1_000_000;
 
 /// The state of the node. Moments are in microseconds since 1970 on the leader's clock.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -95,11 +95,11 @@ impl Reservations {
         now: Moment,
         instant: Instant,
         boot: BootInstant,
-    ) -> Result<(Reservation, bool)> {
+    ) -> Result<(RequestOutcome, bool)> {
         let mut next = self.clone();
-        let has_moved = next.follow_clock(now);
+        let has_moved = next.handle_clock_setback(now);
         let age = next.configuration.map_or(0, |_| renewal::age(next.written, now.earliest));
-        let is_replaced = request.is_offered && age >= LAPSE_AFTER && next.lapse_for(&request.offer);
+        let is_replaced = request.is_offered && age >= LAPSE_AFTER && next.expire_offer(&request.offer);
         let mut changed = match request.command {
             Command::Reserve if request.is_offered => next.offer(&request.offer, now, boot) || has_moved,
             Command::Reserve => next.offer_at(request.offer.limit, 0, now) || has_moved,
@@ -130,7 +130,8 @@ impl Reservations {
         let (slots, refused) = reserved.unwrap_or_default();
         changed |= !slots.is_empty();
         if changed {
-            let written = renewal::stamp(now.earliest.max(next.written), if renews { 0 } else { age });
+            let written =
+                renewal::timestamp_with_age(now.earliest.max(next.written), if renews { 0 } else { age });
             next.written = if next.configuration.is_some() { written } else { 0 };
             self.clone_from(&next);
         }
@@ -138,19 +139,20 @@ impl Reservations {
         if is_assumed {
             next.offer(&request.offer, now, boot);
         }
-        Ok((Reservation { slots, refused, reservations: next, is_assumed, decided: instant }, changed))
+        Ok((RequestOutcome { slots, refused, reservations: next, is_assumed, decided: instant }, changed))
     }
 
     /// Shifts all moments back if the leader's clock has gone back, as after an election. Otherwise every caller would wait for
     /// the difference. Returns whether it did.
-    fn follow_clock(&mut self, now: Moment) -> bool {
+    fn handle_clock_setback(&mut self, now: Moment) -> bool {
         let back = self.written.saturating_sub(now.latest);
         if back <= 0 {
             return false;
         }
         self.resize(|window| window.resized(window.max(), window.length(), i64::MAX, back));
         self.paced_from = self.paced_from.map(|next| next.saturating_sub(back).max(1));
-        self.written = renewal::stamp(self.written - back, renewal::age(self.written, self.written));
+        self.written =
+            renewal::timestamp_with_age(self.written - back, renewal::age(self.written, self.written));
         if let Some(configuration) = &mut self.configuration {
             configuration.made = (configuration.made - back).max(0);
             // Begin a new epoch to void the slots that clients have cached, because the times in those slots have not been
@@ -170,7 +172,7 @@ impl Reservations {
     }
 
     /// Marks the stored offer as lapsed, so that any offer replaces it. Returns whether it differs from `offer`.
-    fn lapse_for(&mut self, offer: &Offer) -> bool {
+    fn expire_offer(&mut self, offer: &Offer) -> bool {
         let differs = !self.has_offer(offer);
         if let Some(configuration) = &mut self.configuration {
             configuration.made = 0;
@@ -198,7 +200,7 @@ impl Reservations {
         if before.zip(self.limit()).is_some_and(|(before, limit)| before.is_same(&limit)) {
             return;
         }
-        let end = now.latest.saturating_add(micros(GRACE));
+        let end = now.latest.saturating_add(micros(LIMIT_CHANGE_GRACE));
         let resized = |window: Window| match self.windows.first() {
             Some(counted) => counted.resized(window.max(), window.length(), end, 0),
             None => window,
@@ -222,7 +224,7 @@ impl Reservations {
             self.offer_at(fallback, 0, now);
         }
         if let Some(window) = self.windows.first_mut() {
-            window.add(permits.min(MANY), now.latest);
+            window.add(permits.min(FILLS_ANY_WINDOW), now.latest);
         }
     }
 
@@ -260,7 +262,7 @@ impl Reservations {
         if let Some((end, limit)) = self.paced_from.zip(self.limit()).filter(|_| unused > 0) {
             // Shorten the queue by the time that the returned permits took up. If no caller is waiting, make them usable at once.
             let earlier = end.saturating_sub(limit.pace(unused));
-            let has_places = earlier > room_from.max(now.latest.saturating_add(limit.reach()));
+            let has_places = earlier > room_from.max(now.latest.saturating_add(limit.max_reserve_ahead()));
             let is_awaited = has_places || self.reserved_for_later(now) > 0;
             // Let `paced_from` lie in the past. If it were clamped to the present, only one caller could use the returned permits
             // right away.
@@ -305,20 +307,20 @@ impl Reservations {
             }
             push(&mut slots, self.enqueue(limit, demand.permits, from, now, length));
         }
-        let turn = turn(limit, request, self.free_from(1).saturating_sub(now.latest), instant);
+        let loop_share = loop_share(limit, request, self.free_from(1).saturating_sub(now.latest), instant);
         let mut prefetched = 0;
         loop {
             let from = self.free_from(1);
             let max = match from {
-                from if from <= now.latest => request.prefetch_now.max(turn),
+                from if from <= now.latest => request.prefetch_now.max(loop_share),
                 from if from <= now.latest.saturating_add(request.horizon) => {
-                    request.prefetch_later.max(turn)
+                    request.prefetch_later.max(loop_share)
                 }
-                _ => turn,
+                _ => loop_share,
             };
             let is_paced = self.paced_from.is_some() || from > now.latest;
             let free = self.windows.iter().map(|window| window.free_at(from.max(now.earliest))).min();
-            let together = free.unwrap_or(0).min(if is_paced { limit.group() } else { u64::MAX });
+            let together = free.unwrap_or(0).min(if is_paced { limit.permits_per_slot() } else { u64::MAX });
             let permits = together.min(max.saturating_sub(prefetched));
             if permits == 0 {
                 return (slots, refused);
@@ -333,26 +335,25 @@ impl Reservations {
         if self.paced_from.is_some() || from > now.latest {
             self.paced_from = Some(from.saturating_add(limit.pace(permits)));
         }
-        let due = from.saturating_sub(limit.reach());
+        let due = from.saturating_sub(limit.max_reserve_ahead());
         if due <= now.latest {
             return self.reserve_slot(limit, permits, from, now, length);
         }
-        let (until, standing) = (from.saturating_add(length), Standing::Place { due });
-        Slot { from, start: from, until, permits, standing, epoch: self.epoch() }
+        let (until, status) = (from.saturating_add(length), SlotStatus::Place { due });
+        Slot { from, start: from, until, permits, status, epoch: self.epoch() }
     }
 
     fn reserve_slot(&mut self, limit: &Limit, permits: u64, mut from: i64, now: Moment, length: i64) -> Slot {
-        if from > now.latest && limit.group() > 1 {
+        if from > now.latest && limit.permits_per_slot() > 1 {
             // Round the start up, so that permits that are a few milliseconds apart share a slot.
-            let grain = limit.pace(limit.group()).max(1);
+            let grain = limit.pace(limit.permits_per_slot()).max(1);
             from = from.saturating_add(grain - 1) / grain * grain;
         }
         let start = from.max(now.latest);
         let until = start.saturating_add(length);
-        let is_distant = until > now.earliest.saturating_add(micros(GRACE));
-        let standing = if is_distant { Standing::Distant } else { Standing::Certain };
-        let slot =
-            Slot { from: from.max(now.earliest), start, until, permits, standing, epoch: self.epoch() };
+        let is_distant = until > now.earliest.saturating_add(micros(LIMIT_CHANGE_GRACE));
+        let status = if is_distant { SlotStatus::Distant } else { SlotStatus::Certain };
+        let slot = Slot { from: from.max(now.earliest), start, until, permits, status, epoch: self.epoch() };
         for (index, window) in self.windows.iter_mut().enumerate() {
             window.add(permits, counted_until(slot, index, window));
         }
@@ -366,11 +367,11 @@ impl Reservations {
 /// `ahead` is the time until the next free permit, in microseconds. The share shrinks gradually as that time grows, so that other
 /// callers' waits stay bounded. A fixed cutoff would starve the same clients each time, because their turns come in a fixed
 /// order.
-fn turn(limit: &Limit, request: &Request, ahead: i64, instant: Instant) -> u64 {
+fn loop_share(limit: &Limit, request: &Request, ahead: i64, instant: Instant) -> u64 {
     let Some(since) = request.in_loop_since else { return 0 };
     let share =
-        (micros(instant.saturating_duration_since(since)) / i64::from(request.clients)).max(SHORTEST_TURN);
-    let usual = limit.length().min(AHEAD);
+        (micros(instant.saturating_duration_since(since)) / i64::from(request.clients)).max(MIN_LOOP_SHARE);
+    let usual = limit.length().min(LOOP_PREFETCH_AHEAD);
     let left = (usual * 7 / 4).saturating_sub(ahead).clamp(0, usual);
     let permits = limit.permits as u128 * share as u128 * left as u128 / (limit.per as u128 * usual as u128);
     (permits as u64).min(limit.max_prefetch()).saturating_sub(request.spare)

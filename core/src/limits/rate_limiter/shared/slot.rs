@@ -21,14 +21,14 @@ pub(crate) struct Slot {
     /// The last moment at which the permits may be used.
     pub(crate) until: i64,
     pub(crate) permits: u64,
-    pub(crate) standing: Standing,
+    pub(crate) status: SlotStatus,
     /// The node's epoch when the permits were reserved.
     pub(crate) epoch: Epoch,
 }
 
 /// Whether the permits of a slot count against the limit, and what happens to them when the limit changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum SlotStatus {
     /// The permits count against the limit, and stay valid if the limit changes.
     #[default]
     Certain,
@@ -59,24 +59,24 @@ impl Slot {
 
     /// Returns the moment at which the slot is to be claimed, if it is only a place in the queue.
     pub(crate) fn due(&self) -> Option<i64> {
-        match self.standing {
-            Standing::Place { due } => Some(due),
-            Standing::Certain | Standing::Distant | Standing::Unsettled => None,
+        match self.status {
+            SlotStatus::Place { due } => Some(due),
+            SlotStatus::Certain | SlotStatus::Distant | SlotStatus::Unsettled => None,
         }
     }
 
     /// Returns whether the slot may still be used in this epoch.
     pub(crate) fn is_valid_in(&self, epoch: Epoch) -> bool {
-        match self.standing {
-            Standing::Certain => self.epoch.resets() == epoch.resets(),
-            Standing::Distant | Standing::Place { .. } | Standing::Unsettled => self.epoch == epoch,
+        match self.status {
+            SlotStatus::Certain => self.epoch.resets() == epoch.resets(),
+            SlotStatus::Distant | SlotStatus::Place { .. } | SlotStatus::Unsettled => self.epoch == epoch,
         }
     }
 
     /// Returns whether the node still counts this slot in `epoch`, and so accepts a usage report for it. After a pause no slot
     /// may be used, but the node still counts the `Certain` and `Unsettled` ones.
     pub(crate) fn is_counted_in(&self, epoch: Epoch) -> bool {
-        let is_near = matches!(self.standing, Standing::Certain | Standing::Unsettled);
+        let is_near = matches!(self.status, SlotStatus::Certain | SlotStatus::Unsettled);
         self.is_valid_in(epoch) || (is_near && epoch.continues(self.epoch))
     }
 }

@@ -6,10 +6,10 @@ use crate::ranges;
 
 /// The number of parts into which a window is divided. Moments are rounded up to a multiple of such a part, so that a window has
 /// a few hundred runs at most.
-const PARTS: i64 = 200;
+const TICKS_PER_WINDOW: i64 = 200;
 
 /// A placeholder for an unknown number of permits. It is large enough to fill any window, even after refunds.
-pub(super) const MANY: u64 = 4 * ranges::LIMITER_PERMITS.max;
+pub(super) const FILLS_ANY_WINDOW: u64 = 4 * ranges::LIMITER_PERMITS.max;
 
 /// The permits that count against the limit. Each is stored with its *moment*: the latest time at which it may be used.
 ///
@@ -126,11 +126,11 @@ impl Window {
         true
     }
 
-    /// Removes the permits that are reserved for later than `moment`. A run of about [`MANY`] permits is kept, because it may
-    /// represent an earlier pause.
+    /// Removes the permits that are reserved for later than `moment`. A run of about [`FILLS_ANY_WINDOW`] permits is kept,
+    /// because it may represent an earlier pause.
     pub(crate) fn cancel_after(&mut self, moment: i64) {
         let moment = self.round_up(moment);
-        self.runs.retain(|run| run.moment <= moment || run.permits >= MANY / 2);
+        self.runs.retain(|run| run.moment <= moment || run.permits >= FILLS_ANY_WINDOW / 2);
         self.permits = self.runs.iter().map(|run| run.permits).sum();
     }
 
@@ -149,9 +149,9 @@ impl Window {
     }
 }
 
-/// Rounds `moment` up to a multiple of `length / PARTS`, the precision of a window of this length.
+/// Rounds `moment` up to a multiple of `length / TICKS_PER_WINDOW`, the precision of a window of this length.
 pub(super) fn round_up(moment: i64, length: i64) -> i64 {
-    let part = (length / PARTS).max(1);
+    let part = (length / TICKS_PER_WINDOW).max(1);
     moment.saturating_add(part - 1) / part * part
 }
 

@@ -5,7 +5,7 @@ use crate::locks::queue::node_name::ContenderName;
 use crate::path::name_of;
 
 /// One pass over a queue: the listed contenders that still existed when their nodes were read.
-pub(super) struct Look {
+pub(super) struct QueueScan {
     pub(super) queue: Queue,
     /// `false` if the holders cannot be determined from the listing, because the sequence numbers are exhausted.
     is_ordered: bool,
@@ -14,13 +14,13 @@ pub(super) struct Look {
     may_have_downgraded: bool,
 }
 
-impl Look {
+impl QueueScan {
     /// Starts a pass over a queue whose nodes have not been read yet. `holders` tells for each listed contender whether it holds
     /// the lock.
-    pub(super) fn new(holders: &[bool], warnings: Vec<String>) -> Look {
+    pub(super) fn new(holders: &[bool], warnings: Vec<String>) -> QueueScan {
         let is_ordered = holders.contains(&true);
         let queue = Queue { contenders: Vec::with_capacity(holders.len()), warnings };
-        Look { queue, is_ordered, has_left: false, may_have_downgraded: false }
+        QueueScan { queue, is_ordered, has_left: false, may_have_downgraded: false }
     }
 
     /// Records that a listed contender's node is gone. Call it in queue order, after the contenders ahead have been added.

@@ -11,7 +11,7 @@ use crate::locks::queue::node_name::ContenderName;
 use crate::session::{Fault, Link, Refusal};
 
 /// Returns whether the name ends in a sequence number but matches no known library, so that the node must be read to classify it.
-fn is_doubtful(name: &str) -> bool {
+fn has_unknown_naming(name: &str) -> bool {
     ContenderName::parse(name).is_some_and(|name| !name.is_known())
 }
 
@@ -21,7 +21,7 @@ pub(crate) async fn without_lookalikes(
     directory: &str,
     mut names: Vec<String>,
 ) -> Result<Vec<String>, Fault> {
-    let doubtful: Vec<_> = names.extract_if(.., |name| is_doubtful(name)).collect();
+    let doubtful: Vec<_> = names.extract_if(.., |name| has_unknown_naming(name)).collect();
     let reads: Vec<_> = doubtful.chunks(GROUP).map(|names| contenders(link, directory, names)).collect();
     names.extend(stream::iter(reads).buffered(MAX_IN_FLIGHT / GROUP).try_concat().await?);
     Ok(names)

@@ -32,7 +32,7 @@ use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
 use crate::runtime::compute;
 use crate::session::{Entry, Fault, Link, Refusal};
-use look::Look;
+use look::QueueScan;
 pub(crate) use lookalikes::without_lookalikes;
 pub(crate) use summary::Summary;
 use warnings::warnings;
@@ -104,10 +104,10 @@ pub(crate) const MAX_IN_FLIGHT: usize = 512;
 pub(crate) const GROUP: usize = 15;
 
 /// A listing with this many names is parsed on another thread, so that it does not delay heartbeats.
-const LONG: usize = 1_000;
+const LONG_QUEUE_LEN: usize = 1_000;
 
 /// How many times a queue is listed if its holders keep leaving while it is read. After that, it is returned without a holder.
-const MAX_LOOKS: usize = 8;
+const MAX_LISTINGS: usize = 8;
 
 /// Reads the queue in `directory`. A missing directory is an empty queue.
 pub(crate) async fn inspect(context: &Context, directory: &ZnodePath, retry: Retry) -> Result<Queue> {
@@ -168,7 +168,7 @@ async fn read_all(
 async fn read_queues(link: &Link, directories: Vec<String>, group: usize) -> Result<Vec<Queue>, Fault> {
     let mut queues = vec![Queue::default(); directories.len()];
     let mut unclear: Vec<_> = directories.into_iter().enumerate().collect();
-    for _ in 0..MAX_LOOKS {
+    for _ in 0..MAX_LISTINGS {
         let looks =
             look(link, unclear.iter().map(|(_, directory)| directory.clone()).collect(), group).await?;
         let mut looks = looks.into_iter();
@@ -187,17 +187,17 @@ async fn read_queues(link: &Link, directories: Vec<String>, group: usize) -> Res
 }
 
 /// Lists each of these directories once, and reads the nodes of its contenders.
-async fn look(link: &Link, directories: Vec<String>, group: usize) -> Result<Vec<Look>, Fault> {
+async fn look(link: &Link, directories: Vec<String>, group: usize) -> Result<Vec<QueueScan>, Fault> {
     let listings = directories.into_iter().map(|directory| async move {
         let names = without_lookalikes(link, &directory, children(link, &directory).await?).await?;
-        if names.len() < LONG {
+        if names.len() < LONG_QUEUE_LEN {
             return Ok(QueueNames::read(directory, names));
         }
         Ok::<_, Fault>(compute(move || QueueNames::read(directory, names)).await)
     });
     let listings: Vec<QueueNames> = stream::iter(listings).buffered(MAX_IN_FLIGHT).try_collect().await?;
     let mut looks: Vec<_> =
-        listings.iter().map(|listed| Look::new(&listed.holders, listed.warnings.clone())).collect();
+        listings.iter().map(|listed| QueueScan::new(&listed.holders, listed.warnings.clone())).collect();
     let count: usize = listings.iter().map(|listed| listed.names.len()).sum();
     let group = if count > MAX_IN_FLIGHT { group } else { 1 };
     let mut all = listings
@@ -253,7 +253,7 @@ impl QueueNames {
         names.sort_by_cached_key(|name| ContenderName::parse(name).map(|name| name.sequence));
         let parsed = contenders_among(&names);
         let mut warnings = warnings(&parsed, children - parsed.len());
-        warnings.extend((parsed.is_empty() && children > 0).then(|| no_queue(&directory, children)));
+        warnings.extend((parsed.is_empty() && children > 0).then(|| no_queue_warning(&directory, children)));
         QueueNames { holders: holders(&parsed), directory, names, warnings }
     }
 
@@ -276,7 +276,7 @@ impl QueueNames {
 }
 
 /// Returns the warning for a directory that has children but no contenders. The user may have passed the parent of several locks.
-fn no_queue(directory: &str, children: usize) -> String {
+fn no_queue_warning(directory: &str, children: usize) -> String {
     let children = if children == 1 { "1 child".to_owned() } else { format!("{children} children") };
     format!(
         "{directory} has no queue, but {children}. To list the locks, counters and other objects below it, use `inspect_all` or \

@@ -4,18 +4,18 @@ use std::sync::Arc;
 
 use futures_util::future::join;
 
-use super::transaction::{Transaction, settle};
+use super::transaction::{Transaction, resolve_transaction};
 use super::{GATE_LEVELS, PermitAttempt};
 use crate::error::{Error, Result};
 use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
 use crate::locks::semaphore::behind;
-use crate::locks::semaphore::count::{self, Stored, count_held};
+use crate::locks::semaphore::count::{self, StoredTotal, count_held};
 use crate::path::name_of;
 use crate::session::{BatchedLink, Fault, NodeMode, Refusal, TrackedNode, Watch, Write, Written};
 
 /// The outcome of counting the permits once.
-pub(super) enum Round {
+pub(super) enum RoundOutcome {
     Granted(Guard),
     /// Too few permits are free. The watch fires when the set of held permits changes.
     Full(Watch),
@@ -45,13 +45,15 @@ impl From<Error> for Failure {
 
 impl PermitAttempt {
     /// Counts the free permits, and takes them if there are enough (steps 2 and 3, and 5 if the connection is lost).
-    pub(super) async fn take_permits(&mut self) -> Result<Round> {
+    pub(super) async fn take_permits(&mut self) -> Result<RoundOutcome> {
         let held_node = self.gate.as_ref().and_then(|gate| gate.holds().first());
-        let Some(gate) = held_node.map(|hold| hold.held_node().clone()) else { return Ok(Round::GateLost) };
+        let Some(gate) = held_node.map(|hold| hold.held_node().clone()) else {
+            return Ok(RoundOutcome::GateLost);
+        };
         // Renew the lease first if it has run out. The gate can be held without a valid lease, but permits must not be granted
         // without one.
-        let Ok(()) = gate.session().confirm().await else { return Ok(Round::GateLost) };
-        let Ok(link) = gate.session().settled_link().await else { return Ok(Round::GateLost) };
+        let Ok(()) = gate.session().confirm().await else { return Ok(RoundOutcome::GateLost) };
+        let Ok(link) = gate.session().settled_link().await else { return Ok(RoundOutcome::GateLost) };
         match self.count_and_take(&gate, &link).await {
             Ok(round) => Ok(round),
             Err(Failure::Fatal(error)) => Err(error),
@@ -63,19 +65,19 @@ impl PermitAttempt {
         &mut self,
         gate: &Arc<HeldNode>,
         link: &Arc<BatchedLink>,
-    ) -> Result<Round, Failure> {
+    ) -> Result<RoundOutcome, Failure> {
         // Delete the nodes of this client's lost permits first, so that they are not counted as held.
         for answer in gate.session().delete_lost_in(link, &self.leases) {
             drop(answer.await);
         }
-        if let Some((stored, held)) = self.counted_on_entry(gate)
+        if let Some((stored, held)) = self.take_read_ahead_count(gate)
             && let Some(left) = self.request.total.checked_sub(held.unwrap_or(0) + self.request.wanted)
         {
             stored.check(&self.path, self.request.total)?;
             return self.take(gate, link, stored, left, held.is_none()).await;
         }
         let (stored, listed) =
-            join(Stored::read(link, &self.path), link.watch_children(self.leases.as_str())).await;
+            join(StoredTotal::read(link, &self.path), link.watch_children(self.leases.as_str())).await;
         let stored = stored?;
         stored.check(&self.path, self.request.total)?;
         let (held, watch) = match listed {
@@ -89,13 +91,13 @@ impl PermitAttempt {
         match self.request.total.saturating_sub(held).checked_sub(self.request.wanted) {
             Some(left) => self.take(gate, link, stored, left, false).await,
             None => {
-                self.counted = Some(held);
-                self.watch_number(link, stored).await?;
+                self.held_permits = Some(held);
+                self.watch_total(link, stored).await?;
                 if held < self.request.total && !self.is_marked && !self.retry.is_never() {
                     self.is_marked = true;
-                    behind::mark(link, gate.node(), &self.request.identity).await;
+                    behind::mark_as_waiting(link, gate.node(), &self.request.identity).await;
                 }
-                Ok(Round::Full(watch))
+                Ok(RoundOutcome::Full(watch))
             }
         }
     }
@@ -103,28 +105,28 @@ impl PermitAttempt {
     /// Returns the stored total and the number of held permits, if the requests that acquired the gate have already revealed
     /// them. The result is consumed, so a second call returns `None`. The inner `None` means that the `leases` directory is
     /// missing.
-    fn counted_on_entry(&mut self, gate: &HeldNode) -> Option<(Stored, Option<usize>)> {
+    fn take_read_ahead_count(&mut self, gate: &HeldNode) -> Option<(StoredTotal, Option<usize>)> {
         if std::mem::take(&mut self.gate_attempt.made_levels) >= GATE_LEVELS.into() {
-            return Some((Stored::Nothing { version: 0 }, None));
+            return Some((StoredTotal::Nothing { version: 0 }, None));
         }
         let (entry, leases) = self.gate_attempt.read_ahead.as_mut()?.take(name_of(gate.node()))?;
         let held = match leases {
             Err(Fault::Refused(Refusal::NoNode)) => None,
             leases => Some(count_held(&leases.ok()?)),
         };
-        Some((Stored::from_response(entry).ok()?, held))
+        Some((StoredTotal::from_response(entry).ok()?, held))
     }
 
     /// Sets a watch on the stored total, and checks the total against this client's. Does nothing for a try, if the watch is
     /// already set, or if the stored data is unusable.
-    async fn watch_number(&mut self, link: &BatchedLink, stored: Stored) -> Result<(), Failure> {
-        if self.retry.is_never() || stored == Stored::Unusable {
+    async fn watch_total(&mut self, link: &BatchedLink, stored: StoredTotal) -> Result<(), Failure> {
+        if self.retry.is_never() || stored == StoredTotal::Unusable {
             return Ok(());
         }
-        if self.number.as_ref().is_none_or(Watch::has_ended) {
-            let (stored, watch) = Stored::watch(link, &self.path).await?;
+        if self.total_watch.as_ref().is_none_or(Watch::has_ended) {
+            let (stored, watch) = StoredTotal::watch(link, &self.path).await?;
             stored.check(&self.path, self.request.total)?;
-            self.number = watch;
+            self.total_watch = watch;
         }
         Ok(())
     }
@@ -134,15 +136,15 @@ impl PermitAttempt {
         &mut self,
         gate: &Arc<HeldNode>,
         link: &BatchedLink,
-        stored: Stored,
+        stored: StoredTotal,
         left: usize,
         makes_directory: bool,
-    ) -> Result<Round, Failure> {
+    ) -> Result<RoundOutcome, Failure> {
         let transaction =
             Transaction::new(&self.context, self.leases.clone(), gate.clone(), &self.request, left);
         // Store the transaction before sending it, so that a dropped attempt can still find and delete its nodes.
         let transaction = self.transaction.insert(transaction);
-        let (prefix, total) = (transaction.prefix(), count::bytes(self.request.total));
+        let (prefix, total) = (transaction.prefix(), count::encode_total(self.request.total));
         let create = |data| Write::Create { path: &prefix, data, mode: NodeMode::EphemeralSequential };
         let mut writes = vec![Write::Check { path: gate.node() }];
         if makes_directory {
@@ -155,8 +157,8 @@ impl PermitAttempt {
             writes.resize(writes.len() + request.wanted, create(request.identity.as_bytes()));
         }
         let (is_alone, others) = (transaction.others().next().is_none(), writes.len());
-        if let Stored::Nothing { version } = stored
-            && self.may_store
+        if let StoredTotal::Nothing { version } = stored
+            && self.may_store_total
         {
             writes.push(Write::Set { path: self.path.as_str(), data: &total, version: Some(version) });
         }
@@ -167,46 +169,51 @@ impl PermitAttempt {
                     _ => None,
                 });
                 let permits = self.transaction.take().and_then(|transaction| transaction.grant(nodes));
-                return Ok(permits.map_or(Round::Again, Round::Granted));
+                return Ok(permits.map_or(RoundOutcome::Again, RoundOutcome::Granted));
             }
             Err(fault) => fault,
         };
         match fault.refusal() {
             // The gate's node is gone.
-            Some((Refusal::NoNode, 0)) => Ok(Round::GateLost),
-            Some((Refusal::NodeExists, 1)) if makes_directory => Ok(Round::Again),
+            Some((Refusal::NoNode, 0)) => Ok(RoundOutcome::GateLost),
+            Some((Refusal::NodeExists, 1)) if makes_directory => Ok(RoundOutcome::Again),
             Some((refusal, member)) if member == others => {
                 // `BadVersion` only means that another client stored the total first. After any other refusal, stop trying to
                 // store it.
                 if *refusal != Refusal::BadVersion {
                     let path = self.path.as_str();
                     tracing::warn!(path, ?refusal, "cannot store a semaphore's number of permits");
-                    self.may_store = false;
+                    self.may_store_total = false;
                 }
-                Ok(Round::Again)
+                Ok(RoundOutcome::Again)
             }
             // Retry instead of failing. The transaction also served other callers, and one of their writes may have caused the
             // refusal.
-            Some(_) if !is_alone => Ok(Round::Again),
+            Some(_) if !is_alone => Ok(RoundOutcome::Again),
             _ => Err(fault.fault.into()),
         }
     }
 
     /// Handles a failed request. After a lost connection, finds out whether the permits were created (step 5).
-    async fn recover(&mut self, gate: &HeldNode, link: &Arc<BatchedLink>, fault: Fault) -> Result<Round> {
+    async fn recover(
+        &mut self,
+        gate: &HeldNode,
+        link: &Arc<BatchedLink>,
+        fault: Fault,
+    ) -> Result<RoundOutcome> {
         let session = gate.session();
         match fault {
             Fault::Unknown => session.wait_reconnect(link).await,
-            Fault::Gone => return Ok(Round::GateLost),
+            Fault::Gone => return Ok(RoundOutcome::GateLost),
             // The directory was deleted since it was listed.
-            Fault::Refused(Refusal::NoNode) => return Ok(Round::Again),
+            Fault::Refused(Refusal::NoNode) => return Ok(RoundOutcome::Again),
             Fault::Refused(refusal) => {
                 return Err(refusal.into_error(&format!("creating permits in {}", self.leases.as_str())));
             }
         }
-        match settle(&mut self.transaction).await {
-            Ok(permits) => Ok(permits.map_or(Round::Again, Round::Granted)),
-            Err(Fault::Gone) => Ok(Round::GateLost),
+        match resolve_transaction(&mut self.transaction).await {
+            Ok(permits) => Ok(permits.map_or(RoundOutcome::Again, RoundOutcome::Granted)),
+            Err(Fault::Gone) => Ok(RoundOutcome::GateLost),
             Err(fault) => Err(fault.into_error(&format!("reading {}", self.leases.as_str()))),
         }
     }

@@ -41,8 +41,8 @@ use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, OneAcquire, Retry};
 use crate::path::ZnodePath;
 use crate::session::{Search, TrackedNode, Watch};
-use grant::Round;
-use transaction::{PermitRequest, Transaction, settle};
+use grant::RoundOutcome;
+use transaction::{PermitRequest, Transaction, resolve_transaction};
 
 /// The number of directory levels that a new semaphore needs for its gate: `<path>` and `<path>/locks`.
 const GATE_LEVELS: u8 = 2;
@@ -67,11 +67,11 @@ pub(super) struct PermitAttempt {
     /// `true` once the attempt has waited for permits.
     was_full: bool,
     /// `false` if the server refused to store the number of permits.
-    may_store: bool,
+    may_store_total: bool,
     /// The number of held permits at the latest count. Reset whenever the attempt queues for the gate.
-    counted: Option<usize>,
+    held_permits: Option<usize>,
     /// The watch on the semaphore's stored total, while the attempt waits for permits.
-    number: Option<Watch>,
+    total_watch: Option<Watch>,
     /// The transaction that has created permits, or may have.
     transaction: Option<Transaction>,
 }
@@ -83,31 +83,31 @@ impl Attempt for PermitAttempt {
                 return Ok(self.request.granted.lock().take());
             }
             match Box::pin(self.take_permits()).await? {
-                Round::Granted(guard) => {
+                RoundOutcome::Granted(guard) => {
                     self.gate = None;
-                    self.number = None;
+                    self.total_watch = None;
                     self.ticket.iter_mut().for_each(|ticket| ticket.end_granted());
                     return Ok(Some(guard));
                 }
-                Round::Full(_) if self.retry.is_never() => {
-                    self.report_full(self.counted.unwrap_or_default());
+                RoundOutcome::Full(_) if self.retry.is_never() => {
+                    self.report_full(self.held_permits.unwrap_or_default());
                     return Ok(None);
                 }
-                Round::Full(watch) => {
+                RoundOutcome::Full(watch) => {
                     self.was_full = true;
                     self.options.iter().for_each(|options| options.report(1));
                     self.await_change(watch).await;
                 }
                 // Drop the failed transaction. That wakes the other attempts whose permits it included, and they list the gate's
                 // queue again.
-                Round::Again => self.transaction = None,
-                Round::GateLost => self.leave_in_background(),
+                RoundOutcome::Again => self.transaction = None,
+                RoundOutcome::GateLost => self.leave_in_background(),
             }
         }
     }
 
     async fn leave(&mut self) {
-        let permits = settle(&mut self.transaction).await;
+        let permits = resolve_transaction(&mut self.transaction).await;
         let permits = permits.inspect_err(|fault| {
             tracing::warn!(path = self.leases.as_str(), ?fault, "could not release permits");
         });
@@ -126,9 +126,11 @@ impl Attempt for PermitAttempt {
     }
 
     fn wait_reason(&self) -> WaitReason {
-        match self.counted {
+        match self.held_permits {
             Some(_) if !is_connected(&self.context) => WaitReason::NOT_CONNECTED,
-            Some(counted) => WaitReason::contended(count::held(counted, self.request.total)),
+            Some(held_permits) => {
+                WaitReason::contended(count::describe_held(held_permits, self.request.total))
+            }
             None => self.gate_attempt.blocker().queue_reason(&self.context),
         }
     }
@@ -140,9 +142,9 @@ impl Attempt for PermitAttempt {
     fn explanation(&self) -> Option<Explanation> {
         // Ask the server who holds the permits only if it has responded to this attempt before. Otherwise the timeout is reported
         // as caused by the server.
-        let is_known = self.counted.is_some() || self.gate_attempt.blocker().is_known();
+        let is_known = self.held_permits.is_some() || self.gate_attempt.blocker().is_known();
         let queued =
-            (self.counted.is_none()).then(|| self.gate_attempt.blocker().queue_reason(&self.context));
+            (self.held_permits.is_none()).then(|| self.gate_attempt.blocker().queue_reason(&self.context));
         let holders = count::describe_holders(self.context.clone(), self.leases.clone(), self.request.total);
         let explanation = async move {
             let holders = holders.await?;
@@ -205,9 +207,9 @@ impl PermitAttempt {
             gate: None,
             is_marked: false,
             was_full: false,
-            may_store: true,
-            counted: None,
-            number: None,
+            may_store_total: true,
+            held_permits: None,
+            total_watch: None,
             transaction: None,
         }
     }
@@ -215,18 +217,18 @@ impl PermitAttempt {
     /// Acquires the gate, unless it is held already (step 1). Returns `false` if a try would have to wait, or if the previous
     /// holder of the gate has granted this attempt's permits.
     async fn enter_gate(&mut self) -> Result<bool> {
-        if self.gate.as_ref().is_some_and(Guard::keeps_place) {
+        if self.gate.as_ref().is_some_and(Guard::nodes_still_exist) {
             return Ok(true);
         }
         // A lost gate is dropped first: its node may still exist, and the new one would queue behind it.
         self.gate = None;
         self.is_marked = false;
-        self.counted = None;
-        self.number = None;
+        self.held_permits = None;
+        self.total_watch = None;
         self.gate = match self.retry {
             Retry::UntilDone => match self.options.clone() {
                 None => self.gate_attempt.acquire().await?,
-                Some(options) => Box::pin(self.queue_unless_long(&options)).await?,
+                Some(options) => Box::pin(self.acquire_gate_within_max_waiters(&options)).await?,
             },
             Retry::Never => Box::pin(self.try_gate()).await?,
         };
@@ -240,10 +242,10 @@ impl PermitAttempt {
         let ticket = || Box::new(TryTicket::new(&self.context, &self.path, self.request.total));
         let ticket = self.ticket.get_or_insert_with(ticket);
         if let Err(held) = ticket.wait_for_turn(self.request.wanted, self.gate_attempt.blocker()).await {
-            self.counted = Some(held);
+            self.held_permits = Some(held);
             return Ok(None);
         }
-        let behind = self.behind();
+        let behind = self.gate_observer();
         let held = tokio::select! {
             biased;
             gate = self.gate_attempt.acquire() => return gate,
@@ -254,16 +256,16 @@ impl PermitAttempt {
     }
 
     /// Acquires the gate, or fails once more than `max_waiters` callers ahead are known to be waiting for permits.
-    async fn queue_unless_long(&mut self, options: &OneAcquire) -> Result<Option<Guard>> {
-        let (behind, blocker) = (self.behind(), self.gate_attempt.blocker().clone());
+    async fn acquire_gate_within_max_waiters(&mut self, options: &OneAcquire) -> Result<Option<Guard>> {
+        let (behind, blocker) = (self.gate_observer(), self.gate_attempt.blocker().clone());
         tokio::select! {
             biased;
             gate = self.gate_attempt.acquire() => gate,
-            error = behind.until_too_many(options, &blocker) => Err(error),
+            error = behind.until_max_waiters_exceeded(options, &blocker) => Err(error),
         }
     }
 
-    fn behind(&self) -> GateObserver {
+    fn gate_observer(&self) -> GateObserver {
         GateObserver {
             context: self.context.clone(),
             path: self.path.clone(),
@@ -284,16 +286,16 @@ impl PermitAttempt {
     async fn await_change(&mut self, mut watch: Watch) {
         let Some(Ok(gate)) = self.gate.as_ref().map(Guard::hold) else { return };
         gate.held_node().session().note_waiter_in(&self.leases, None);
-        let number = self.number.as_mut();
-        let has_new_number = async {
-            match number {
-                Some(number) => drop(number.wait().await),
+        let total_watch = self.total_watch.as_mut();
+        let has_new_total = async {
+            match total_watch {
+                Some(total_watch) => drop(total_watch.wait().await),
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
             _ = watch.wait() => {}
-            () = has_new_number => self.number = None,
+            () = has_new_total => self.total_watch = None,
             _ = gate.lost() => {}
         }
     }
@@ -302,7 +304,7 @@ impl PermitAttempt {
         self.gate = None;
         let mut transaction = self.transaction.take();
         if transaction.is_some() {
-            self.context.spawn(async move { drop(settle(&mut transaction).await) });
+            self.context.spawn(async move { drop(resolve_transaction(&mut transaction).await) });
         }
     }
 }

@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use crate::context::Context;
 use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
-use crate::locks::semaphore::count::MAX_AT_ONCE;
+use crate::locks::semaphore::count::MAX_PERMITS_PER_ACQUIRE;
 use crate::locks::succession::{Claimed, DelegatedWork, Waiter};
 use crate::path::ZnodePath;
 use crate::session::{Fault, TrackedNode};
@@ -50,7 +50,7 @@ impl Transaction {
         left: usize,
     ) -> Transaction {
         let name_prefix = format!("_c_{}-lease-", context.uuids().next().hyphenated());
-        let mut left = left.min(MAX_AT_ONCE - own.wanted);
+        let mut left = left.min(MAX_PERMITS_PER_ACQUIRE - own.wanted);
         let fits = |work: &DelegatedWork| {
             let request = work.downcast_ref::<PermitRequest>().filter(|request| request.total == own.total);
             let rest = request.and_then(|request| left.checked_sub(request.wanted));
@@ -104,7 +104,9 @@ impl Transaction {
 
 /// Finds out whether a transaction with an unknown outcome created its permits, and if so distributes them. Returns the guard for
 /// the gate's holder, or `None` if it got no permits. It is safe to cancel this call and repeat it.
-pub(super) async fn settle(transaction: &mut Option<Transaction>) -> Result<Option<Guard>, Fault> {
+pub(super) async fn resolve_transaction(
+    transaction: &mut Option<Transaction>,
+) -> Result<Option<Guard>, Fault> {
     let Some(Transaction { leases, gate, name_prefix, wanted, .. }) = transaction else { return Ok(None) };
     let names = gate.session().find(leases, name_prefix).await?;
     let nodes: Vec<_> = names.iter().map(|name| leases.child(name)).collect();

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter, horizon};
+use super::{MAX_STATE_AGE_TO_REFUSE, Now, Scheduler, Waiter, horizon};
 use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
 use crate::limits::rate_limiter::shared::{Command, Demand, Request, WaitLimit, micros};
 use crate::util::time::Instant;
@@ -15,14 +15,14 @@ const MAX_DEMANDS: usize = 4096;
 const MAX_TRIES: u32 = 4;
 
 /// While callers are waiting, the client reads the node again at this interval, to notice a change of the limit.
-const READ_AGAIN: Duration = Duration::from_secs(10);
+const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
 
-/// How long before a slot begins the client reads the node again. Together with [`KNOWN_STATE_VALIDITY`], this must stay below
-/// `KNOWN_FOR`, or the permits could not be used on time.
-const READ_AHEAD: Duration = Duration::from_millis(1500);
+/// How long before a slot begins the client reads the node again. Together with [`MAX_STATE_AGE_TO_REFUSE`], this must stay below
+/// `MAX_STATE_AGE_TO_GRANT`, or the permits could not be used on time.
+const REFRESH_BEFORE_SLOT: Duration = Duration::from_millis(1500);
 
 /// Permits that no caller waits for are kept if their slot begins within this time. Later ones are returned at once.
-const KEPT_AHEAD: Duration = Duration::from_secs(2);
+const KEEP_SURPLUS_WITHIN: Duration = Duration::from_secs(2);
 
 impl Scheduler {
     /// Returns what to ask the server for, if anything.
@@ -87,7 +87,7 @@ impl Scheduler {
     fn return_surplus(&mut self, now: Now) -> bool {
         // Fall back to the last known time of the leader, so that callers that give up during an outage are handled too.
         let leader = now.leader.or(self.clock.map(|(leader, _)| leader));
-        let far = leader.map_or(i64::MAX, |leader| leader.latest.saturating_add(micros(KEPT_AHEAD)));
+        let far = leader.map_or(i64::MAX, |leader| leader.latest.saturating_add(micros(KEEP_SURPLUS_WITHIN)));
         match self.is_closing {
             true => self.permit_cache.discard_all(),
             false => self.permit_cache.discard_surplus(self.waiters.iter().map(|waiter| waiter.permits), far),
@@ -127,7 +127,7 @@ impl Scheduler {
         let known = now
             .leader
             .zip(self.known_state(now.instant))
-            .filter(|_| self.asking_since.is_none() && !self.is_closing);
+            .filter(|_| self.request_started.is_none() && !self.is_closing);
         let Some((leader, reservations)) = known else { return false };
         let is_short_of = |amount| spare * 2 < amount;
         if reservations.free_from(1) <= leader.latest {
@@ -144,11 +144,11 @@ impl Scheduler {
     }
 
     /// Returns whether to read the node again for waiters with reserved permits: shortly before their slot, and every
-    /// [`READ_AGAIN`].
+    /// [`REFRESH_INTERVAL`].
     fn must_read(&self, now: Now) -> bool {
         let Some((leader, next)) = now.leader.zip(self.permit_cache.next()) else { return false };
         let age = self.known_age(now.instant).unwrap_or(Duration::MAX);
-        let is_due = next <= leader.latest.saturating_add(micros(READ_AHEAD));
-        !self.waiters.is_empty() && (age >= READ_AGAIN || (is_due && age >= KNOWN_STATE_VALIDITY))
+        let is_due = next <= leader.latest.saturating_add(micros(REFRESH_BEFORE_SLOT));
+        !self.waiters.is_empty() && (age >= REFRESH_INTERVAL || (is_due && age >= MAX_STATE_AGE_TO_REFUSE))
     }
 }

@@ -3,18 +3,20 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::{KNOWN_STATE_VALIDITY, Now, Scheduler, Waiter};
+use super::{MAX_STATE_AGE_TO_REFUSE, Now, Scheduler, Waiter};
 use crate::limits::rate_limiter::decision::{Decision, MIN_RETRY};
 use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
 use crate::limits::rate_limiter::local::permit_cache::PermitCache;
-use crate::limits::rate_limiter::shared::{Command, KNOWN_FOR, Request, Reservations, Usage, micros};
+use crate::limits::rate_limiter::shared::{
+    Command, MAX_STATE_AGE_TO_GRANT, Request, Reservations, Usage, micros,
+};
 use crate::session::Moment;
 use crate::util::time::Instant;
 
 impl Scheduler {
     /// Stores the state that the node had at the time `decided`. Drops the cached permits that it voids, and fails the waiters
     /// that ask for more than its burst.
-    pub(in crate::limits::rate_limiter) fn learn(
+    pub(in crate::limits::rate_limiter) fn update_state(
         &mut self,
         reservations: Reservations,
         decided: Instant,
@@ -24,13 +26,13 @@ impl Scheduler {
         let newer = self.last_known.take().filter(|(_, since)| *since > decided);
         let (reservations, decided) = newer.unwrap_or((reservations, decided));
         self.set_limit(reservations.limit().unwrap_or(self.limit));
-        self.permit_cache.compare_with(&reservations);
+        self.permit_cache.remove_obsolete(&reservations);
         let max = self.limit.burst;
         if self.waiters.iter().any(|waiter| waiter.permits > max) {
             let (failed, kept) = self.waiters.drain(..).partition(|waiter| waiter.permits > max);
             self.waiters = kept;
             let fail = |waiter: Waiter| {
-                let error = self.too_many(waiter.permits, max);
+                let error = self.too_many_permits_error(waiter.permits, max);
                 (waiter.caller, Verdict::Failed(error))
             };
             verdicts.extend(VecDeque::into_iter(failed).map(fail));
@@ -53,7 +55,7 @@ impl Scheduler {
 
     /// Returns whether the node was read recently enough to use the cached permits. A change of the limit may have voided them.
     pub(super) fn may_grant(&self, instant: Instant) -> bool {
-        self.known_age(instant).is_some_and(|age| age < KNOWN_FOR)
+        self.known_age(instant).is_some_and(|age| age < MAX_STATE_AGE_TO_GRANT)
     }
 
     pub(super) fn known_age(&self, instant: Instant) -> Option<Duration> {
@@ -62,7 +64,7 @@ impl Scheduler {
 
     /// Drops the cached permits and the node's state if the leader's clock has gone back, as after an election. The permits would
     /// otherwise become usable too late.
-    pub(super) fn follow_clock(&mut self, leader: Moment, instant: Instant) {
+    pub(super) fn handle_clock_setback(&mut self, leader: Moment, instant: Instant) {
         if let Some((before, at)) = self.clock {
             let passed = instant.saturating_duration_since(at);
             // Allow for a drift of 0.1 % between the two clocks.
@@ -89,13 +91,13 @@ impl Scheduler {
     }
 
     /// Undoes a [`refund`](Scheduler::refund) whose request was not applied.
-    pub(in crate::limits::rate_limiter) fn take_back_refund(&mut self, usages: Vec<Usage>) {
+    pub(in crate::limits::rate_limiter) fn undo_refund(&mut self, usages: Vec<Usage>) {
         self.permit_cache.put_back_used(usages);
     }
 
     /// Discards the reserved slots if a new request would serve the first waiter immediately, as after a reset or a refund. The
     /// next step then sends that request.
-    pub(in crate::limits::rate_limiter) fn reconsider(&mut self, now: Now) {
+    pub(in crate::limits::rate_limiter) fn reschedule_waiters(&mut self, now: Now) {
         let known = now.leader.zip(self.last_known.as_ref()).zip(self.waiters.front());
         let asks = known.is_some_and(|((leader, (reservations, _)), first)| {
             let mut reservations = reservations.clone();
@@ -115,7 +117,7 @@ impl Scheduler {
         now: Now,
         is_current: bool,
     ) -> Option<bool> {
-        let held = self.held(now);
+        let held = self.usable_permits(now);
         if held >= permits {
             return Some(true);
         }
@@ -141,7 +143,7 @@ impl Scheduler {
         let after = |moment: i64| {
             Duration::from_micros(moment.saturating_sub(leader.earliest).try_into().unwrap_or_default())
         };
-        let held = self.held(now);
+        let held = self.usable_permits(now);
         let free = if self.waiters.is_empty() { known.free_at(leader.earliest) } else { 0 };
         let (most, retry_after) = match allowed {
             true => (self.limit.burst, Duration::ZERO),
@@ -172,7 +174,7 @@ impl Scheduler {
     }
 
     /// Returns how many cached permits a new caller could use now.
-    fn held(&self, now: Now) -> u64 {
+    fn usable_permits(&self, now: Now) -> u64 {
         let leader = now.leader.filter(|_| self.waiters.is_empty() && self.may_grant(now.instant));
         leader.map_or(0, |leader| self.permit_cache.usable(leader))
     }
@@ -180,12 +182,12 @@ impl Scheduler {
     /// Returns the last known state of the node, if it is recent.
     pub(super) fn known_state(&self, instant: Instant) -> Option<&Reservations> {
         let (reservations, since) = self.last_known.as_ref()?;
-        (instant.saturating_duration_since(*since) < KNOWN_STATE_VALIDITY).then_some(reservations)
+        (instant.saturating_duration_since(*since) < MAX_STATE_AGE_TO_REFUSE).then_some(reservations)
     }
 
     /// Returns whether the next cached slot lies in the future. Then no permit is free now, because slots are assigned in time
     /// order.
-    pub(super) fn is_next_far(&self, now: Moment) -> bool {
+    pub(super) fn is_next_slot_in_future(&self, now: Moment) -> bool {
         let soon = now.latest.saturating_add(micros(self.limit.slot_length()));
         self.permit_cache.next().is_some_and(|next| next > soon)
     }

@@ -22,7 +22,7 @@ use super::permit_cache::PermitCache;
 use super::prefetch::Prefetch;
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::rate_limiter::shared::{
-    LONGEST_SLOT, Limit, MAX_PERMITS, Offer, Request, Reservation, Reservations, Slot, WaitLimit, micros,
+    LONGEST_SLOT, Limit, MAX_PERMITS, Offer, Request, RequestOutcome, Reservations, Slot, WaitLimit, micros,
 };
 use crate::session::Moment;
 use crate::util::time::{BootInstant, Instant};
@@ -31,7 +31,7 @@ pub(super) use idle::IdleState;
 
 /// How long the last known state of the node is trusted to refuse callers. It can become wrong if another client returns permits
 /// or changes the limit, or the node is deleted.
-const KNOWN_STATE_VALIDITY: Duration = Duration::from_secs(1);
+const MAX_STATE_AGE_TO_REFUSE: Duration = Duration::from_secs(1);
 
 /// The longest time for which permits are reserved before a caller asks for them.
 const MAX_HORIZON: Duration = Duration::from_secs(1);
@@ -95,7 +95,7 @@ pub(super) struct Scheduler {
     /// The time at which permits were reserved last.
     served: Option<Instant>,
     /// When the request in flight was started, or `None` if there is none.
-    asking_since: Option<Instant>,
+    request_started: Option<Instant>,
     has_driver: bool,
     /// `true` once the client is closing. All cached permits are then returned to the node.
     is_closing: bool,
@@ -120,7 +120,7 @@ impl Scheduler {
             lookahead: horizon(&limit),
             next_ticket: 0,
             served: None,
-            asking_since: None,
+            request_started: None,
             has_driver: false,
             is_closing: false,
             clock: None,
@@ -133,8 +133,8 @@ impl Scheduler {
         self.limit
     }
 
-    pub(super) fn asking_since(&self) -> Option<Instant> {
-        self.asking_since
+    pub(super) fn request_started(&self) -> Option<Instant> {
+        self.request_started
     }
 
     /// Returns the offer of this client, if a caller has asked for permits.
@@ -149,7 +149,7 @@ impl Scheduler {
         }
         // Enforce the burst only if the node was read just now, because an update may have raised it.
         let max = if self.known_state(instant).is_some() { self.limit.burst } else { MAX_PERMITS };
-        if permits > max { Err(self.too_many(permits, max)) } else { Ok(()) }
+        if permits > max { Err(self.too_many_permits_error(permits, max)) } else { Ok(()) }
     }
 
     /// Sets the limit that this client offers to the node. If the client offered a different limit before, returns that limit and
@@ -193,13 +193,13 @@ impl Scheduler {
     ) -> Option<Verdict> {
         self.prefetch.note_asked(permits, instant, self.slot_length);
         let now = leader?;
-        self.follow_clock(now, instant);
+        self.handle_clock_setback(now, instant);
         self.expire(now, instant);
         if self.waiters.is_empty() && self.may_grant(instant) && self.permit_cache.take(permits, now) {
             self.prefetch.note_used(permits, instant);
             return Some(Verdict::Granted);
         }
-        let only_later = wait_limit == WaitLimit::None && self.is_next_far(now);
+        let only_later = wait_limit == WaitLimit::None && self.is_next_slot_in_future(now);
         let too_late = || {
             let spare = if self.waiters.is_empty() { self.permit_cache.permits() } else { 0 };
             let free_from = self
@@ -225,7 +225,7 @@ impl Scheduler {
             self.has_driver = waits || needs_prefetch || (held > 0 && now.leader.is_some());
             return self.has_driver.then_some(Wake::Start);
         }
-        let may_ask = waits && self.asking_since.is_none() && held * 2 <= self.quota();
+        let may_ask = waits && self.request_started.is_none() && held * 2 <= self.quota();
         (may_ask || needs_prefetch).then_some(Wake::Notify)
     }
 
@@ -234,22 +234,25 @@ impl Scheduler {
         self.waiters.retain(|waiter| !waiter.caller.has_gone());
         let mut verdicts = Vec::new();
         if let Some(leader) = now.leader {
-            self.follow_clock(leader, now.instant);
+            self.handle_clock_setback(leader, now.instant);
             self.expire(leader, now.instant);
             if self.may_grant(now.instant) {
                 self.grant_usable(leader, now.instant, &mut verdicts);
             }
-            if self.is_next_far(leader) {
+            if self.is_next_slot_in_future(leader) {
                 self.refuse(|waiter| waiter.wait_limit == WaitLimit::None, &mut verdicts);
             }
         }
-        let request =
-            if self.asking_since.is_some() { None } else { self.next_request(now, clients, &mut verdicts) };
+        let request = if self.request_started.is_some() {
+            None
+        } else {
+            self.next_request(now, clients, &mut verdicts)
+        };
         if request.is_some() {
-            self.asking_since = Some(now.instant);
+            self.request_started = Some(now.instant);
         }
         let wake_after = now.leader.and_then(|leader| self.next_change(leader));
-        let is_idle = self.waiters.is_empty() && self.asking_since.is_none() && wake_after.is_none();
+        let is_idle = self.waiters.is_empty() && self.request_started.is_none() && wake_after.is_none();
         self.has_driver = !is_idle;
         Step { verdicts, request, wake_after, is_idle }
     }
@@ -268,18 +271,18 @@ impl Scheduler {
     /// `0.0..1.0`.
     pub(super) fn handle_answer(
         &mut self,
-        outcome: Result<Reservation>,
+        outcome: Result<RequestOutcome>,
         instant: Instant,
         random: f64,
     ) -> Vec<(Caller, Verdict)> {
-        self.asking_since = None;
+        self.request_started = None;
         let mut verdicts = Vec::new();
         match outcome {
             Ok(reservation) => {
-                let Reservation { slots, refused, reservations, decided, .. } = reservation;
+                let RequestOutcome { slots, refused, reservations, decided, .. } = reservation;
                 self.served = Some(decided).filter(|_| !slots.is_empty()).or(self.served);
                 slots.into_iter().for_each(|slot| self.permit_cache.insert(slot));
-                self.learn(reservations, decided, &mut verdicts);
+                self.update_state(reservations, decided, &mut verdicts);
                 self.refuse(|waiter| refused.binary_search(&waiter.ticket).is_ok(), &mut verdicts);
                 self.lookahead = (horizon(&self.limit) as f64 * (1.0 + random) / 2.0) as i64;
                 let needed = Slot::shortest(instant.saturating_duration_since(decided));
@@ -308,7 +311,7 @@ impl Scheduler {
 
     /// Fails all waiters, because the driver stops and no answer will come.
     pub(super) fn close(&mut self, error: &Error) -> Vec<(Caller, Verdict)> {
-        (self.asking_since, self.has_driver) = (None, false);
+        (self.request_started, self.has_driver) = (None, false);
         self.waiters.drain(..).map(|waiter| (waiter.caller, Verdict::Failed(error.clone()))).collect()
     }
 
@@ -353,7 +356,7 @@ impl Scheduler {
     }
 
     /// Returns the error of a call for more permits than may ever be used at once.
-    fn too_many(&self, permits: u64, max: u64) -> Error {
+    fn too_many_permits_error(&self, permits: u64, max: u64) -> Error {
         let own = self.offer.limit.burst;
         let problem = match self.has_offered && permits <= own {
             true => format!(

@@ -46,7 +46,7 @@ impl Scheduler {
     }
 
     /// Restores the pending reports that [`settle`](Scheduler::settle) took from the cache, after its request has failed.
-    pub(in crate::limits::rate_limiter) fn take_back_settlement(&mut self, usages: Vec<Usage>) {
+    pub(in crate::limits::rate_limiter) fn undo_settlement(&mut self, usages: Vec<Usage>) {
         self.permit_cache.put_back_reserved_early(usages.into_iter().filter(|usage| usage.until.is_some()));
     }
 }

@@ -302,7 +302,7 @@ fn a_waiter_causes_a_request_for_the_time_while_it_is_unknown() {
 fn an_error_fails_only_the_waiters_without_reserved_permits() {
     let mut simulation = Simulation::new(1);
     let mut covered = [(); 2].map(|()| simulation.call(1, WaitLimit::Endless));
-    simulation.scheduler.asking_since = Some(simulation.began);
+    simulation.scheduler.request_started = Some(simulation.began);
     let (sender, mut failed) = oneshot::channel();
     simulation.scheduler.enqueue(1, WaitLimit::Endless, Caller::Trying(sender));
     let error = Error::new(ErrorCode::BadData, "for the test");

@@ -4,7 +4,7 @@ use super::tests::{NOW, SECOND, at, boot, limit, offer, request};
 use super::*;
 use crate::error::ErrorCode;
 use crate::ledger::Model;
-use crate::limits::rate_limiter::shared::configuration::{KNOWN_FOR, LONGEST_SLOT};
+use crate::limits::rate_limiter::shared::configuration::{LONGEST_SLOT, MAX_STATE_AGE_TO_GRANT};
 use crate::limits::rate_limiter::shared::limit::LimitChange;
 use crate::limits::rate_limiter::shared::node::{LimiterNode, describe};
 use crate::limits::rate_limiter::shared::request::WaitLimit;
@@ -24,13 +24,13 @@ impl Node {
         Node { reservations: Reservations::default(), now: START }
     }
 
-    fn try_send(&mut self, request: &Request) -> Result<Reservation> {
+    fn try_send(&mut self, request: &Request) -> Result<RequestOutcome> {
         self.reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&self.reservations)).unwrap();
         self.now += 1;
         Ok(self.reservations.apply(request, at(self.now), *NOW, boot())?.0)
     }
 
-    fn send(&mut self, request: &Request) -> Reservation {
+    fn send(&mut self, request: &Request) -> RequestOutcome {
         self.try_send(request).unwrap()
     }
 
@@ -249,12 +249,12 @@ struct Client {
 impl Client {
     fn use_permits(&mut self, rng: &mut fastrand::Rng, now: i64) {
         let may_use = |slot: &mut Slot| {
-            now - self.seen < micros(KNOWN_FOR)
+            now - self.seen < micros(MAX_STATE_AGE_TO_GRANT)
                 && slot.due().is_none()
                 && (slot.from..=slot.until).contains(&now)
         };
         let used = self.slots.extract_if(.., may_use).filter(|_| rng.u8(..8) > 0);
-        self.used.extend(used.map(|slot| (Slot { standing: Standing::Certain, ..slot }, now)));
+        self.used.extend(used.map(|slot| (Slot { status: SlotStatus::Certain, ..slot }, now)));
     }
 
     fn request(&mut self, rng: &mut fastrand::Rng, now: i64) -> Request {
@@ -307,10 +307,10 @@ fn no_window_has_more_permits_than_the_highest_limit_in_force_during_it() {
                 3..=4 => node.update(None, None, None),
                 5 if node.now < START + per => {
                     node.send(&tool(Command::Reset));
-                    reset = node.now + micros(GRACE);
+                    reset = node.now + micros(LIMIT_CHANGE_GRACE);
                 }
                 _ => {
-                    let Reservation { slots, reservations, .. } =
+                    let RequestOutcome { slots, reservations, .. } =
                         node.send(&client.request(&mut rng, node.now));
                     let single = |slot: Slot| (0..slot.permits).map(move |_| Slot { permits: 1, ..slot });
                     client.slots.extend(slots.into_iter().flat_map(single));
@@ -327,10 +327,11 @@ fn no_window_has_more_permits_than_the_highest_limit_in_force_during_it() {
         all_used += used.len();
         for (index, last) in used.iter().enumerate() {
             let in_window = index + 1 - used.partition_point(|moment| *moment <= last - per);
-            // Include the limits of the preceding `GRACE`, because permits reserved under a higher limit stay usable for that
-            // long.
-            let first =
-                limits.partition_point(|(since, _)| *since < last - per - micros(GRACE)).saturating_sub(1);
+            // Include the limits of the preceding `LIMIT_CHANGE_GRACE`, because permits reserved under a higher limit stay usable
+            // for that long.
+            let first = limits
+                .partition_point(|(since, _)| *since < last - per - micros(LIMIT_CHANGE_GRACE))
+                .saturating_sub(1);
             let in_force = limits[first..].iter().take_while(|(since, _)| since <= last);
             let highest = in_force.map(|(_, permits)| *permits).max().unwrap();
             assert!(in_window as u64 <= highest, "seed {seed}: {in_window} instead of {highest}");
@@ -381,7 +382,7 @@ fn unsettled_permits_can_be_freed_after_pauses_but_not_after_other_changes() {
         node.send(&pause(1));
         let free = |node: &Node| node.reservations.free_at(START + HOUR / 2);
         let before = free(&node);
-        node.give_back(Slot { standing: Standing::Unsettled, ..slot });
+        node.give_back(Slot { status: SlotStatus::Unsettled, ..slot });
         assert_eq!(free(&node) - before, freed, "{command:?}");
     }
 }

@@ -4,18 +4,20 @@
 //!
 //! 1. The main window is filled with a run of permits that leaves the window when the pause ends. If there are several such runs,
 //!    the latest one applies, so a shorter pause never cuts a longer one short.
-//! 2. A new epoch voids the permits that clients have reserved. Each client notices that within `KNOWN_FOR`, and queues again.
-//! 3. Until then a client may use its permits, so those that end within [`GRACE`] keep counting. Clients return the ones that they
-//!    did not use. Otherwise each of several pauses in a row would waste the permits that were reserved since the one before.
+//! 2. A new epoch voids the permits that clients have reserved. Each client notices that within `MAX_STATE_AGE_TO_GRANT`, and
+//!    queues again.
+//! 3. Until then a client may use its permits, so those that end within [`LIMIT_CHANGE_GRACE`] keep counting. Clients return the
+//!    ones that they did not use. Otherwise each of several pauses in a row would waste the permits that were reserved since the
+//!    one before.
 
 use std::time::Duration;
 
 use super::Reservations;
 use crate::error::{Error, ErrorCode, Result};
-use crate::limits::rate_limiter::shared::configuration::GRACE;
+use crate::limits::rate_limiter::shared::configuration::LIMIT_CHANGE_GRACE;
 use crate::limits::rate_limiter::shared::limit::Limit;
 use crate::limits::rate_limiter::shared::request::micros;
-use crate::limits::rate_limiter::shared::window::MANY;
+use crate::limits::rate_limiter::shared::window::FILLS_ANY_WINDOW;
 use crate::session::Moment;
 
 impl Reservations {
@@ -39,11 +41,11 @@ impl Reservations {
         self.paced_from = None;
         // Keep counting only the permits that clients may use before they notice the pause (step 3).
         for window in &mut self.windows {
-            window.cancel_after(now.latest.saturating_add(micros(GRACE)));
+            window.cancel_after(now.latest.saturating_add(micros(LIMIT_CHANGE_GRACE)));
         }
         // Fill the main window until the pause ends (step 1).
         if let Some(window) = self.windows.first_mut() {
-            window.add(MANY, full_at);
+            window.add(FILLS_ANY_WINDOW, full_at);
         }
         Ok(())
     }

@@ -277,7 +277,7 @@ fn use_permits(rng: &mut fastrand::Rng, limit: &Limit) -> Vec<i64> {
         let reported = usages.extract_if(.., |(known, _): &mut (i64, Usage)| *known <= moment && rng.bool());
         asked.usages = reported.map(|(_, usage)| usage).collect();
         reservations = LimiterNode.decode("/limit", &LimiterNode.encode(&reservations)).unwrap();
-        let (Reservation { mut slots, .. }, _) = reservations.apply(&asked, now, *NOW, boot()).unwrap();
+        let (RequestOutcome { mut slots, .. }, _) = reservations.apply(&asked, now, *NOW, boot()).unwrap();
         places.extend(slots.extract_if(.., |slot| slot.due().is_some()));
         for slot in slots {
             for _ in 0..slot.permits {
