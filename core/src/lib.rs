@@ -22,9 +22,11 @@
 //!
 //! - `client/`: [`Client`], how it connects, and what the servers permit
 //! - `objects/`: [`ObjectInfo`], what is stored below a path
+//! - `shards/`: [`Shards`], work that is spread over the live workers
 //! - `groups/`: [`Group`], the live members below a path
 //! - `election/`: [`Election`], one leader
 //! - `once/`: [`Once`], one run per period or key
+//! - `work/`: [`RunLoop`], which runs the functions of leaders, shards and jobs
 //! - `limits/`: [`RateLimiter`], [`MissGuard`]
 //! - `counters/`: [`Counter`], [`StripedCounter`], [`WindowCounter`]
 //! - `locks/`: the locks, their queue, the guards, and the owners

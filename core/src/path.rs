@@ -28,11 +28,11 @@ impl ZnodePath {
     /// The rules are those of `PathUtils.validatePath` in ZooKeeper, except that the root is refused too, because
     /// ZooKeeper itself owns that node.
     pub(crate) fn parse(argument: &str, path: &str) -> Result<ZnodePath> {
-        ZnodePath::parse_made_of(argument, path, path)
+        ZnodePath::parse_derived(argument, path, path)
     }
 
     /// Validates a `path` that was derived from user input. An error names `argument` and shows `value` instead of `path`.
-    pub(crate) fn parse_made_of(argument: &str, value: &str, path: &str) -> Result<ZnodePath> {
+    pub(crate) fn parse_derived(argument: &str, value: &str, path: &str) -> Result<ZnodePath> {
         match problem(path) {
             None => Ok(ZnodePath(path.into())),
             // Suggest `key_path`, because the likely cause is an unescaped name from outside the program, such as a user name.

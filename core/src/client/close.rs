@@ -11,7 +11,7 @@ use crate::context::Context;
 use crate::counters::striped_counter::Adders;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::current_owners;
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Deadline, Op};
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::Supervisor;
@@ -83,7 +83,9 @@ impl WeakClient {
         let supervisor = self.supervisor();
         Box::pin(async move {
             match supervisor {
-                Some(supervisor) => closed(&supervisor, deadline.once_within(ONE_ANSWER)).await,
+                Some(supervisor) => {
+                    closed(&supervisor, deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT)).await
+                }
                 None => Ok(()),
             }
         })
@@ -187,7 +189,7 @@ async fn flush_early(context: &Context, deadline: Deadline) -> Result<()> {
     let adders = context.shared::<Adders>();
     let flush = tokio::time::timeout(grace(context) / 3, adders.flush());
     // Ignore a timeout, because the close itself writes whatever is left. An error of the flush is returned.
-    deadline.once_within(ONE_ANSWER).run(flush).await.and_then(Result::ok).unwrap_or(Ok(()))
+    deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT).run(flush).await.and_then(Result::ok).unwrap_or(Ok(()))
 }
 
 /// Waits for the running code of a client, flushes its striped counters, and ends its session. The close begins at the latest when the
@@ -196,7 +198,7 @@ fn finish_close(context: Arc<Context>, deadline: Deadline) -> impl Future<Output
     // Create this outside the future, so that the client closes even if the future is dropped before it runs.
     let begun = (!context.supervisor().is_closing()).then(|| BeginCloseOnDrop(context.clone()));
     async move {
-        let deadline = deadline.once_within(ONE_ANSWER);
+        let deadline = deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT);
         // Let the user's running functions use up to three quarters of the time. The rest is for the flush and for closing the
         // session.
         let time = deadline.remaining().map_or(Duration::MAX, |remaining| remaining * 3 / 4);

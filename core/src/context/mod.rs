@@ -20,7 +20,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::metrics::{Instruments, Kind, Registry};
 use crate::op::{Deadline, Retry};
 use crate::runtime::{ProcessBound, Runtime};
-use crate::session::{ClientOptions, Moment, ServerClock, Session, Supervisor};
+use crate::session::{ClientOptions, LeaderTimeRange, ServerClock, Session, Supervisor};
 use crate::util::time::{BootInstant, Instant};
 use crate::util::uuids::Uuids;
 pub(crate) use retry::Attempt;
@@ -66,7 +66,7 @@ pub(crate) struct Context {
     uuids: Uuids,
     registry: Registry,
     /// A weak copy of the reference that all public handles share (the client, its clones, and the recipes made from them), and
-    /// the number of calls to `for_handle`. `disuse` reads both to tell whether the program still uses the client.
+    /// the number of calls to `for_handle`. `unused_generation` reads both to tell whether the program still uses the client.
     handles: Mutex<(Weak<ProcessBound<Arc<Context>>>, u64)>,
     /// One slot for each kind of state. There are few, so a linear search is fast, and reads take no lock.
     slots: ArcSwap<Vec<(TypeId, Slot)>>,
@@ -103,7 +103,7 @@ impl Context {
 
     /// Returns `None` while the program has a handle of the client; guards and background tasks do not count. Otherwise returns a
     /// number that changes whenever a handle is made, so that a caller can tell whether the client was used in between.
-    pub(crate) fn disuse(&self) -> Option<u64> {
+    pub(crate) fn unused_generation(&self) -> Option<u64> {
         let handles = self.handles.lock();
         (handles.0.strong_count() == 0).then_some(handles.1)
     }
@@ -135,7 +135,7 @@ impl Context {
 
     /// Registers a future that a close awaits before its [cleanups](Context::clean_up_at_close). Tasks use it to finish their
     /// last writes, which need the dedupe records that the cleanups delete.
-    pub(crate) fn first_at_close(&self, hook: impl Future<Output = ()> + Send + 'static) {
+    pub(crate) fn at_close_before_cleanup(&self, hook: impl Future<Output = ()> + Send + 'static) {
         self.pre_cleanup_hooks.lock().push(Box::pin(hook));
     }
 
@@ -173,7 +173,7 @@ impl Context {
     /// Limits a call with a timeout of 0 to one session timeout. The call tries only once, but an overloaded server could keep
     /// throttling its request forever.
     pub(crate) fn bounded(&self, deadline: Deadline) -> Deadline {
-        deadline.once_within(self.options().session_timeout)
+        deadline.with_timeout_if_once(self.options().session_timeout)
     }
 
     pub(crate) fn options(&self) -> &ClientOptions {
@@ -199,12 +199,12 @@ impl Context {
 
     /// Returns an estimate of the leader's current time. Returns `None` if the session is disconnected, or no recent write on
     /// its link has revealed the time.
-    pub(crate) fn server_time(&self, session: &Session) -> Option<Moment> {
+    pub(crate) fn server_time(&self, session: &Session) -> Option<LeaderTimeRange> {
         self.clock.now_over(session.linked_now()?.number())
     }
 
     /// Like `server_time`, for the client's current session.
-    pub(crate) fn server_time_now(&self) -> Option<Moment> {
+    pub(crate) fn server_time_now(&self) -> Option<LeaderTimeRange> {
         self.server_time(&*self.supervisor.session_now()?)
     }
 

@@ -10,8 +10,8 @@
 use uuid::Uuid;
 
 use super::text::holds_text;
-use crate::ledger::{KEEP, STRIPED, page_size, shuffled_children};
-use crate::session::containers::KEPT;
+use crate::ledger::{RECORD_RETENTION, STRIPED_MARKER, page_size, shuffled_children};
+use crate::session::containers::MARKER_CHILD;
 use crate::session::{Entry, Fault, Found, Link, NodeMode, Read, Refusal, Write};
 
 /// The prefix of a stripe's name. A UUID follows.
@@ -33,10 +33,10 @@ pub(super) fn live_marker_path(path: &str) -> String {
     format!("{path}/{LIVE}")
 }
 
-/// Returns whether a stripe is abandoned: it has no `live` child, or has not been written for [`KEEP`]. Times are milliseconds
+/// Returns whether a stripe is abandoned: it has no `live` child, or has not been written for [`RECORD_RETENTION`]. Times are milliseconds
 /// since 1970, by the leader's clock.
 pub(super) fn is_abandoned_stripe(has_children: bool, mtime: i64, now: i64) -> bool {
-    !has_children || now.saturating_sub(mtime) > KEEP.as_millis() as i64
+    !has_children || now.saturating_sub(mtime) > RECORD_RETENTION.as_millis() as i64
 }
 
 /// Merges all stripes of the counter at `path` whose owners are gone at the time `now`, in microseconds since 1970 by the leader's
@@ -110,10 +110,10 @@ pub(super) async fn merge_page(
     Ok(Vec::new())
 }
 
-/// Adds the marker children to an empty node before a number is written to it. `STRIPED` identifies a striped counter, and `KEPT`
+/// Adds the marker children to an empty node before a number is written to it. `STRIPED_MARKER` identifies a striped counter, and `MARKER_CHILD`
 /// stops the server from deleting the node if it is a container (`session/link/containers.rs`).
 pub(super) async fn add_markers(link: &Link, path: &str) -> Result<(), Fault> {
-    for name in [KEPT, STRIPED] {
+    for name in [MARKER_CHILD, STRIPED_MARKER] {
         match link.create(&format!("{path}/{name}"), b"", NodeMode::Persistent).await {
             Ok(_) | Err(Fault::Refused(Refusal::NodeExists | Refusal::NoNode)) => {}
             Err(fault) => return Err(fault),
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn stripes_of_closed_clients_are_left_behind_and_those_of_others_when_they_are_old() {
-        let (now, keep) = (1_800_000_000_000, KEEP.as_millis() as i64);
+        let (now, keep) = (1_800_000_000_000, RECORD_RETENTION.as_millis() as i64);
         assert!(is_abandoned_stripe(false, now, now));
         assert!(!is_abandoned_stripe(true, now - keep, now));
         assert!(is_abandoned_stripe(true, now - keep - 1, now));

@@ -12,7 +12,7 @@ use crate::locks::queue::inspect::{self, Contender};
 use crate::locks::queue::node_name::ContenderName;
 use crate::locks::queue::only_holder;
 use crate::locks::queue::without_lookalikes;
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
@@ -74,7 +74,7 @@ impl LeaderWatch {
             let (runtime, recipient) = (context.runtime().clone(), followed.clone());
             let follow = move |deadline: Deadline| async move {
                 let next = followed.next(|| read(&context, &path), deadline.retry());
-                let outcome = deadline.once_within(ONE_ANSWER).run(next).await;
+                let outcome = deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT).run(next).await;
                 let leader = outcome.transpose()?.flatten().ok_or_else(|| unchanged(&path))?;
                 Ok(leader.map(|Leader(contender)| contender))
             };

@@ -8,7 +8,7 @@ use futures_util::stream::{self, StreamExt};
 
 use crate::context::Context;
 use crate::error::Result;
-use crate::locks::queue::inspect::{GROUP, MAX_IN_FLIGHT};
+use crate::locks::queue::inspect::{MAX_IN_FLIGHT, NODES_PER_READ};
 use crate::op::Retry;
 use crate::path::{ZnodePath, name_of};
 use crate::session::{Entry, Fault, Link, Refusal};
@@ -96,8 +96,8 @@ async fn read(link: &Arc<Link>, path: &ZnodePath) -> Result<Vec<Member>, Fault> 
     names.sort_unstable();
     let nodes: Vec<_> = names.iter().map(|name| path.child(name)).collect();
     let nodes: Vec<_> = nodes.iter().map(String::as_str).collect();
-    let reads: Vec<_> = nodes.chunks(GROUP).map(|nodes| link.get_all(nodes)).collect();
-    let mut reads = stream::iter(reads).buffered(MAX_IN_FLIGHT / GROUP);
+    let reads: Vec<_> = nodes.chunks(NODES_PER_READ).map(|nodes| link.get_all(nodes)).collect();
+    let mut reads = stream::iter(reads).buffered(MAX_IN_FLIGHT / NODES_PER_READ);
     let (mut members, mut unread) = (Vec::with_capacity(nodes.len()), nodes.iter());
     while let Some(entries) = reads.next().await {
         for (entry, node) in entries?.into_iter().zip(&mut unread) {

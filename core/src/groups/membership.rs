@@ -11,7 +11,7 @@ use super::own_node::{OwnNode, Status};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::try_once;
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Deadline, Op, spawned};
 use crate::path::ZnodePath;
 use crate::runtime::{ProcessBound, Subscription};
@@ -84,7 +84,7 @@ pub(super) fn join(
             }
             None => None,
         });
-        let outcome = deadline.once_within(patience).run(outcome).await;
+        let outcome = deadline.with_timeout_if_once(patience).run(outcome).await;
         outcome.unwrap_or_else(|| Err(not_joined(&node, &node.status.borrow())))?;
         Ok(Membership { name, state: ProcessBound::new(state) })
     }))
@@ -95,7 +95,7 @@ fn node_path(directory: &ZnodePath, name: &str) -> Result<ZnodePath> {
         "" => "must not be empty".to_owned(),
         _ if name.contains('/') => "must not contain \"/\"".to_owned(),
         _ if is_reserved(name) => format!("must not start with {RESERVED_PREFIX:?}"),
-        _ => return ZnodePath::parse_made_of("name", name, &directory.child(name)),
+        _ => return ZnodePath::parse_derived("name", name, &directory.child(name)),
     };
     Err(Error::invalid_argument("name", name, problem))
 }
@@ -250,7 +250,7 @@ impl Membership {
                     // Hold a reference to the client, so that dropping its other handles does not close it while this call waits.
                     let _client = context;
                     let end = node.wait_for(|status| status.end.clone());
-                    match deadline.once_within(ONE_ANSWER).run(end).await {
+                    match deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT).run(end).await {
                         Some(Err(error)) if error.code() == ErrorCode::Closed => Ok(()),
                         Some(end) => end,
                         None => Err(unconfirmed(&node, "leaving")),
@@ -287,7 +287,11 @@ async fn wait_until_stored(node: Arc<OwnNode>, update: u64, deadline: Deadline) 
         }
         _ => None,
     });
-    deadline.once_within(ONE_ANSWER).run(outcome).await.unwrap_or_else(|| Err(unconfirmed(&node, VERB)))
+    deadline
+        .with_timeout_if_once(ZERO_TIMEOUT_WAIT)
+        .run(outcome)
+        .await
+        .unwrap_or_else(|| Err(unconfirmed(&node, VERB)))
 }
 
 fn unconfirmed(node: &OwnNode, verb: &str) -> Error {

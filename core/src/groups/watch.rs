@@ -21,7 +21,7 @@ use futures_util::{FutureExt, Stream, StreamExt};
 use super::member::{Member, in_order, is_reserved};
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
@@ -102,7 +102,7 @@ impl GroupWatch {
             let (runtime, recipient) = (context.runtime().clone(), followed.clone());
             let follow = move |deadline: Deadline| async move {
                 let next = followed.next(&context, &path, deadline.retry());
-                let outcome = deadline.once_within(ONE_ANSWER).run(next).await;
+                let outcome = deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT).run(next).await;
                 outcome.transpose()?.flatten().ok_or_else(|| {
                     let message = format!("timed out waiting for the group {} to change", path.as_str());
                     Error::new(ErrorCode::Timeout, message)

@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::Model;
 use crate::error::{Error, Result};
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 
 /// Delivers the outcome of a change, or the part of it that the caller asked for.
 pub(crate) trait Reply<O>: Debug + Send {
@@ -112,7 +112,7 @@ impl<M: Model> Batch<M> {
 
     /// Applies the requests to `state` in order. A request that fails does not affect the others. Returns the state to be
     /// written, if any.
-    pub(super) fn plan(&mut self, model: &M, mut state: M::State, now: Moment) -> Option<M::State> {
+    pub(super) fn plan(&mut self, model: &M, mut state: M::State, now: LeaderTimeRange) -> Option<M::State> {
         let mut written = false;
         let outcomes = self.requests.iter().map(|request| {
             let (outcome, writes) = model.apply(&mut state, &request.change, now)?;
@@ -167,7 +167,7 @@ pub(super) mod tests {
             vec![*state as u8]
         }
 
-        fn apply(&self, state: &mut u64, change: &u64, _: Moment) -> Result<(u64, bool)> {
+        fn apply(&self, state: &mut u64, change: &u64, _: LeaderTimeRange) -> Result<(u64, bool)> {
             if *state + change > 100 {
                 return Err(Error::new(ErrorCode::Overflow, "over 100"));
             }
@@ -188,7 +188,7 @@ pub(super) mod tests {
     #[test]
     fn each_caller_gets_its_own_outcome_or_error() {
         let (mut batch, callers) = batch(&[5, 99, 0, 7]);
-        assert_eq!(batch.plan(&Sum, 10, Moment::UNKNOWN), Some(22));
+        assert_eq!(batch.plan(&Sum, 10, LeaderTimeRange::UNKNOWN), Some(22));
         batch.complete();
         let values =
             callers.into_iter().map(|mut caller| caller.try_recv().unwrap().map_err(|error| error.code()));
@@ -198,7 +198,7 @@ pub(super) mod tests {
     #[test]
     fn a_batch_that_changes_nothing_writes_nothing() {
         let (mut batch, _callers) = batch(&[0, 101]);
-        assert_eq!(batch.plan(&Sum, 10, Moment::UNKNOWN), None);
+        assert_eq!(batch.plan(&Sum, 10, LeaderTimeRange::UNKNOWN), None);
     }
 
     #[test]
@@ -206,7 +206,7 @@ pub(super) mod tests {
         let (mut batch, mut callers) = batch(&[1, 10]);
         callers.remove(0);
         batch.mark_in_flight();
-        assert_eq!(batch.plan(&Sum, 0, Moment::UNKNOWN), Some(10));
+        assert_eq!(batch.plan(&Sum, 0, LeaderTimeRange::UNKNOWN), Some(10));
         assert!(batch.requests[0].progress.as_ref().unwrap().abandon(), "it was in flight");
         batch.requeue();
         assert_eq!(batch.len(), 0);

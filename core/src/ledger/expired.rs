@@ -22,8 +22,8 @@ use parking_lot::Mutex;
 use super::cleanup::delete_old_records;
 use super::pin::NodePin;
 use crate::context::Context;
-use crate::session::containers::KEPT;
-use crate::session::{BatchedLink, Entry, Fault, Link, Moment, Refusal, Write, time_probe};
+use crate::session::containers::MARKER_CHILD;
+use crate::session::{BatchedLink, Entry, Fault, LeaderTimeRange, Link, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
 
 /// The number of nodes that are deleted at the same time.
@@ -149,7 +149,7 @@ impl Queue {
 
     /// Removes and returns the next batch of expired nodes. If there are none, records when the next node expires. `now` is the
     /// current time on the leader's clock, and `instant` on the local clock.
-    fn take_expired(&mut self, now: Moment, instant: Instant) -> Vec<ExpiringNode> {
+    fn take_expired(&mut self, now: LeaderTimeRange, instant: Instant) -> Vec<ExpiringNode> {
         let mut expired = Vec::new();
         while expired.len() < MAX_CONCURRENT_DELETES
             && self.first_expiry().is_some_and(|first| first <= now.earliest)
@@ -169,7 +169,7 @@ async fn delete(
     context: &Arc<Context>,
     link: &Arc<BatchedLink>,
     node: ExpiringNode,
-    now: Moment,
+    now: LeaderTimeRange,
     pause: Duration,
 ) -> Option<ExpiringNode> {
     match delete_unchanged(context, link, &node).await {
@@ -199,7 +199,7 @@ async fn delete_unchanged(
     if !node.matches(&entry) {
         return Ok(());
     }
-    let kept = format!("{}/{KEPT}", node.path);
+    let kept = format!("{}/{MARKER_CHILD}", node.path);
     let is_kept = entry.children.count == 1 && link.get(&kept).await.is_ok();
     if entry.children.count > usize::from(is_kept) {
         return Err(Fault::Refused(Refusal::NotEmpty));
@@ -233,7 +233,7 @@ mod tests {
         queue.push(ExpiringNode::new("/bob", b"", 500));
         assert_eq!((queue.nodes.len(), queue.expiries.len()), (2, 2));
         let mut take = |now| {
-            let expired = queue.take_expired(Moment { earliest: now, latest: now }, Instant::now());
+            let expired = queue.take_expired(LeaderTimeRange { earliest: now, latest: now }, Instant::now());
             expired.iter().map(|node| node.path.to_string()).collect::<Vec<_>>()
         };
         assert_eq!([take(499), take(999), take(1000)], [vec![], vec!["/bob"], vec!["/ada"]]);

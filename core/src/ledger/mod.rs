@@ -53,7 +53,7 @@ use crate::context::{Context, PerClient};
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
-use crate::session::{Entry, Moment};
+use crate::session::{Entry, LeaderTimeRange};
 use crate::util::time::Instant;
 use crate::util::weak_map::WeakMap;
 
@@ -65,7 +65,7 @@ use expired::ExpiringNode;
 use node::Node;
 use pending::{Pending, Writer};
 pub(crate) use pin::NodePin;
-pub(crate) use record::{IDLE_TIMEOUTS, KEEP, STRIPED, is_record, record_expiry};
+pub(crate) use record::{IDLE_TIMEOUTS, RECORD_RETENTION, STRIPED_MARKER, is_record, record_expiry};
 use record::{RecordOwner, Records};
 
 /// The meaning of a node's bytes, and the changes that callers may request.
@@ -124,7 +124,7 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
         &self,
         state: &mut Self::State,
         change: &Self::Change,
-        now: Moment,
+        now: LeaderTimeRange,
     ) -> Result<(Self::Outcome, bool)>;
 }
 

@@ -2,10 +2,11 @@
 
 use super::Model;
 use crate::error::{ErrorCode, Result};
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 
 /// A time in the year 2026.
-pub(crate) const NOW: Moment = Moment { earliest: 1_790_000_000_000_000, latest: 1_790_000_000_002_000 };
+pub(crate) const NOW: LeaderTimeRange =
+    LeaderTimeRange { earliest: 1_790_000_000_000_000, latest: 1_790_000_000_002_000 };
 
 /// Decodes `data` and applies `changes` at the present, a later and an earlier time. Asserts that every intermediate state
 /// survives encoding and decoding.
@@ -13,7 +14,7 @@ pub(crate) fn check<M: Model>(model: &M, data: &[u8], changes: &[M::Change]) -> 
     let decoded = model.decode("/a", data)?;
     for later in [0, 3_600_000_000, -3_600_000_000] {
         let mut state = decoded.clone();
-        let now = Moment { earliest: NOW.earliest + later, latest: NOW.latest + later };
+        let now = LeaderTimeRange { earliest: NOW.earliest + later, latest: NOW.latest + later };
         for change in changes {
             assert_round_trip(model, &state, data.len());
             if let Err(error) = model.apply(&mut state, change, now) {

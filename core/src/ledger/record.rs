@@ -11,11 +11,11 @@
 //! 3. A killed process leaves its records behind. Each record states how long it must be kept after its last change. The next
 //!    client that creates a record below the same node deletes the expired ones, each on condition that it is unchanged
 //!    (`cleanup.rs`). It measures their age against the `mtime` of its own record, so no clocks are compared, and repeats this
-//!    every [`KEEP`].
+//!    every [`RECORD_RETENTION`].
 //!
 //! The node of an idle ledger may expire too, and `expired.rs` then deletes it.
 //!
-//! If a client loses the response to a write and stays disconnected for longer than [`KEEP`], another client may delete its
+//! If a client loses the response to a write and stays disconnected for longer than [`RECORD_RETENTION`], another client may delete its
 //! record. The record then cannot tell it whether the write was applied.
 
 use std::collections::BTreeMap;
@@ -40,7 +40,7 @@ pub(crate) const IDLE_TIMEOUTS: u32 = 4;
 
 /// How long other clients must at least leave a dedupe record alone after its last write. It is longer than any outage that a
 /// caller is likely to wait out.
-pub(crate) const KEEP: Duration = Duration::from_secs(3600);
+pub(crate) const RECORD_RETENTION: Duration = Duration::from_secs(3600);
 
 /// The number of records that are deleted at the same time.
 const MAX_DELETES: usize = 1000;
@@ -51,7 +51,7 @@ const PREFIX: &str = "_zkcoord-";
 /// The name of a child that marks a node as a striped counter, even after all its stripes have been merged. It is named like a
 /// dedupe record, so that deleting the node as a plain counter removes it too. It has no data, so cleanups never treat it as
 /// expired.
-pub(crate) const STRIPED: &str = "_zkcoord-00000000000000000000000000000001-0";
+pub(crate) const STRIPED_MARKER: &str = "_zkcoord-00000000000000000000000000000001-0";
 
 /// The ledger that a record belongs to.
 pub(super) trait RecordOwner: Debug + Send + Sync {
@@ -101,7 +101,7 @@ pub(super) type IdleCallback = Box<dyn Fn() + Send + Sync>;
 
 impl PerClient for Records {
     fn for_client(context: &Context) -> Records {
-        let keep_seconds = KEEP.max(context.options().session_timeout * 10).as_secs();
+        let keep_seconds = RECORD_RETENTION.max(context.options().session_timeout * 10).as_secs();
         Records {
             client: uuids::random(),
             next_name_number: AtomicU64::new(0),
@@ -189,7 +189,7 @@ impl Records {
             }
             if tracked.owner.is_none() {
                 unused.push(path.clone());
-            } else if now >= tracked.last_sibling_cleanup + KEEP {
+            } else if now >= tracked.last_sibling_cleanup + RECORD_RETENTION {
                 tracked.last_sibling_cleanup = now;
                 unswept.push(path.clone());
             }
@@ -275,7 +275,7 @@ async fn delete_all(
         if let Some(context) = context.upgrade() {
             expiring.into_iter().flatten().for_each(|node| records.expiring.add(node));
             let _alone = records.deleting.lock().await;
-            records.expiring.delete_expired(&context, &link, KEEP, || Instant::now() < end).await;
+            records.expiring.delete_expired(&context, &link, RECORD_RETENTION, || Instant::now() < end).await;
             // A node that could not be deleted may still have a `NodePin`. Delete those pins here, because the session would be
             // closed before their background deletes are sent.
             let pins: Vec<_> = records.tracked.lock().keys().cloned().collect();

@@ -48,9 +48,9 @@ use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::Retry;
 use crate::path::ZnodePath;
-use crate::session::containers::KEPT;
+use crate::session::containers::MARKER_CHILD;
 use crate::session::parents::{ParentsError, make_parents};
-use crate::session::{Entry, Fault, Link, Moment, MultiFault, NodeMode, Refusal, Session, Write};
+use crate::session::{Entry, Fault, LeaderTimeRange, Link, MultiFault, NodeMode, Refusal, Session, Write};
 use crate::util::random;
 use crate::util::time::{BootInstant, Instant};
 
@@ -258,7 +258,7 @@ impl<M: Model> Ledger<M> {
                     self.fetch_leader_time(context, &session, node, memory).await?;
                     continue;
                 }
-                now => now.unwrap_or(Moment::UNKNOWN),
+                now => now.unwrap_or(LeaderTimeRange::UNKNOWN),
             };
             batch.mark_in_flight();
             if batch.len() == 0 {
@@ -456,7 +456,7 @@ impl<M: Model> Ledger<M> {
     }
 
     pub(super) fn marker(&self) -> &str {
-        self.marker.get_or_init(|| self.path.child(KEPT).into())
+        self.marker.get_or_init(|| self.path.child(MARKER_CHILD).into())
     }
 
     pub(super) fn version_error(&self, path: &str) -> Error {

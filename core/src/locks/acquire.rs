@@ -14,7 +14,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::{Admission, Guard};
 use crate::locks::wait_reason::WaitReason;
 use crate::metrics::labels::Acquire;
-use crate::op::{AcquireOptions, CallOptions, Deadline, OneAcquire, Op, Retry};
+use crate::op::{AcquireCall, AcquireOptions, CallOptions, Deadline, Op, Retry};
 use crate::path::ZnodePath;
 use crate::stats::{Call, Wait};
 
@@ -23,7 +23,7 @@ use crate::stats::{Call, Wait};
 pub(crate) const LEAVE_LIMIT: Duration = Duration::from_millis(250);
 
 /// A `try_acquire` without a timeout waits for the server's response for the session timeout divided by this number.
-pub(crate) const TRIES_PER_SESSION_TIMEOUT: u32 = 4;
+pub(crate) const TRY_TIMEOUT_DIVISOR: u32 = 4;
 
 /// A future that asks the servers what an attempt is waiting for, for the message of a timeout.
 pub(crate) type Explanation = Pin<Box<dyn Future<Output = Option<String>> + Send>>;
@@ -71,7 +71,7 @@ impl Op<Guard> {
     /// # Ok(()) }
     /// ```
     pub fn options(self, options: AcquireOptions) -> Op<Guard> {
-        match OneAcquire::new(options) {
+        match AcquireCall::new(options) {
             Ok(options) => self.given(Some(Arc::new(options))),
             Err(error) => Op::failed(self.checked().err().unwrap_or(error)),
         }
@@ -185,7 +185,7 @@ pub(crate) async fn try_once<T>(
         // Poll once even in an outage, because the future may need no connection.
         _ if !supervisor.expects_connection() => future.now_or_never(),
         Deadline::At(_) => deadline.run(future).await,
-        _ => timeout(supervisor.session_timeout() / TRIES_PER_SESSION_TIMEOUT, future).await.ok(),
+        _ => timeout(supervisor.session_timeout() / TRY_TIMEOUT_DIVISOR, future).await.ok(),
     };
     match outcome {
         Some(outcome) => outcome.map(Some),

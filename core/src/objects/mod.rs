@@ -1,7 +1,7 @@
 //! Lists the objects below a path: every lock, semaphore, counter and the like, whichever library made it.
 //!
 //! 1. `sync`, and read the node at the path: its data, and the names of its children.
-//! 2. Read the next level in the same way. Requests of up to [`GROUP`] nodes are pipelined, so each level takes one round trip.
+//! 2. Read the next level in the same way. Requests of up to [`NODES_PER_READ`] nodes are pipelined, so each level takes one round trip.
 //!    In a queue, only the first holder is read, because the names tell the rest. If only the path's children are listed, one
 //!    child of each is read, to distinguish a group from a directory.
 //! 3. Go on until no level is left, or, if only the children of the path are listed, until everything is read that belongs to them.
@@ -19,7 +19,7 @@ use futures_util::future::join;
 
 use crate::context::{Attempt, Context};
 use crate::error::Result;
-use crate::locks::queue::inspect::GROUP;
+use crate::locks::queue::inspect::NODES_PER_READ;
 use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::runtime::compute;
@@ -160,7 +160,7 @@ pub(crate) async fn inspect_all(
     let path = path.map_or("/", ZnodePath::as_str);
     let read = |Attempt { link, is_repeated, .. }| async move {
         // On a retry, read the nodes one by one, in case the response to a group was too long.
-        let group = if is_repeated { 1 } else { GROUP };
+        let group = if is_repeated { 1 } else { NODES_PER_READ };
         let (synced, tree) = join(link.sync(path), tree::read(&link, path, depth, group)).await;
         synced.and(tree)
     };

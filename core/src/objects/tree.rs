@@ -9,11 +9,11 @@ use crate::counters::counter::likely_value;
 use crate::counters::stripes::is_stripe;
 use crate::counters::window_counter;
 use crate::groups::is_reserved;
-use crate::ledger::{STRIPED, is_record};
+use crate::ledger::{STRIPED_MARKER, is_record};
 use crate::limits::miss_guard::{TOMBSTONE, has_misses, is_key};
 use crate::limits::rate_limiter;
 use crate::locks::queue::identity;
-use crate::locks::queue::inspect::{GROUP, MAX_IN_FLIGHT, Summary};
+use crate::locks::queue::inspect::{MAX_IN_FLIGHT, NODES_PER_READ, Summary};
 use crate::locks::queue::node_name::ContenderName;
 use crate::once::{self, Control, Record};
 use crate::path::name_of;
@@ -113,7 +113,7 @@ impl Node {
     pub(super) fn new(path: String, data: Data, created: i64, names: &[String]) -> Node {
         let count = |has: fn(&str) -> bool| names.iter().filter(|name| has(name)).count();
         let stripes = count(is_stripe);
-        let is_striped = stripes > 0 || names.iter().any(|name| name == STRIPED);
+        let is_striped = stripes > 0 || names.iter().any(|name| name == STRIPED_MARKER);
         Node {
             path,
             data,
@@ -145,7 +145,7 @@ impl Node {
         let member = names.iter().filter(|name| may_be_group && may_be_member(name)).min().cloned();
         let first = self.queue.as_ref().map(|queue| queue.first.as_str());
         let is_private = |name: &str| is_record(name) || is_stripe(name) || name.starts_with(TOMBSTONE);
-        let mut keys = 0..GROUP;
+        let mut keys = 0..NODES_PER_READ;
         let mut is_read = |name: &str| {
             let is_queued = first.is_some() && ContenderName::parse(name).is_some_and(|name| name.is_known());
             first == Some(name)

@@ -33,10 +33,10 @@ use super::run::Start;
 use super::skip::{Answer, Skip, SkipReason};
 use super::{Counted, bounded};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::acquire::{TRIES_PER_SESSION_TIMEOUT, try_once};
+use crate::locks::acquire::{TRY_TIMEOUT_DIVISOR, try_once};
 use crate::locks::{Guard, Mutex};
 use crate::op::Deadline;
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::util::time::Instant;
 
 /// How long to wait before checking again when another client holds the job's mutex but has not recorded a run yet.
@@ -142,7 +142,7 @@ impl Call {
             let has_time = match self.deadline {
                 Deadline::Never => self.policy.serving_since.is_none(),
                 Deadline::Once => false,
-                Deadline::At(end) => retry + ONE_ANSWER <= end,
+                Deadline::At(end) => retry + ZERO_TIMEOUT_WAIT <= end,
             };
             if !has_time {
                 return Ok(answer);
@@ -185,7 +185,7 @@ impl Call {
             // unresponsive server rather than another holder, this read fails too.
             let soon = || match deadline.is_once() {
                 true => bounded(deadline, &context),
-                false => Deadline::Once.once_within(ONE_ANSWER),
+                false => Deadline::Once.with_timeout_if_once(ZERO_TIMEOUT_WAIT),
             };
             match soon().answer(self.read()).await {
                 Ok(RecordStatus::Skip(why, last, control)) => return Ok(Err(self.skip(why, last, control))),
@@ -216,7 +216,7 @@ impl Call {
             // For `serve`, wait only briefly here. It does longer waits in its own loop, where a trigger can wake it.
             Deadline::Never => self.policy.serving_since.is_none() || wait <= CLOCK_SKEW_ALLOWANCE,
             Deadline::Once => wait <= CLOCK_SKEW_ALLOWANCE,
-            Deadline::At(end) => self.asked + wait + ONE_ANSWER <= end,
+            Deadline::At(end) => self.asked + wait + ZERO_TIMEOUT_WAIT <= end,
         }
     }
 
@@ -235,7 +235,7 @@ impl Call {
         if self.policy.asks_once
             && let Deadline::At(end) = &mut self.deadline
         {
-            let attempt = self.nodes.context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT;
+            let attempt = self.nodes.context.options().session_timeout / TRY_TIMEOUT_DIVISOR;
             *end = (self.asked + wait + attempt).clamp(*end, *end + wait);
         }
         // Stop sleeping early if the client is closing. The read below then fails with `CLOSED`.

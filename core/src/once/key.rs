@@ -14,7 +14,7 @@ const MAX_ESCAPED_LEN: usize = 200;
 /// # Errors
 /// `INVALID_ARGUMENT` if the job's path leaves no room for a name.
 pub(super) fn directory(job: &ZnodePath, key: &str) -> Result<ZnodePath> {
-    let named = |name: String| ZnodePath::parse_made_of("key", key, &job.child(&name));
+    let named = |name: String| ZnodePath::parse_derived("key", key, &job.child(&name));
     if let Some(plain) = named(format!("key={key}")).ok().filter(|_| !key.contains('/')) {
         return Ok(plain);
     }

@@ -46,7 +46,7 @@ use tracing::Instrument;
 use crate::context::{Context, SharedContext};
 use crate::error::Result;
 use crate::locks::Mutex;
-use crate::locks::acquire::TRIES_PER_SESSION_TIMEOUT;
+use crate::locks::acquire::TRY_TIMEOUT_DIVISOR;
 use crate::locks::owner::role::Role;
 use crate::metrics::labels::Run;
 use crate::metrics::{Instruments, Kind};
@@ -320,5 +320,5 @@ impl Once {
 /// Returns the deadline for a call's requests. A call with a timeout of 0 gets a quarter of the session timeout, which is enough
 /// to recover from a lost response but does not wait out an outage.
 fn bounded(deadline: Deadline, context: &Context) -> Deadline {
-    deadline.once_within(context.options().session_timeout / TRIES_PER_SESSION_TIMEOUT)
+    deadline.with_timeout_if_once(context.options().session_timeout / TRY_TIMEOUT_DIVISOR)
 }

@@ -17,7 +17,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
 use crate::locks::held::job::JobRun;
 use crate::metrics::labels::Run;
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 use crate::runtime::ProcessBound;
@@ -279,7 +279,7 @@ impl OnceRun {
                 // anyway.
                 let deadline = match deadline {
                     Deadline::Never => Deadline::after(Some(session_timeout)),
-                    deadline => deadline.once_within(ONE_ANSWER),
+                    deadline => deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT),
                 };
                 let written = deadline
                     .run(written)

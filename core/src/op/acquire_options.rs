@@ -123,24 +123,24 @@ impl fmt::Debug for AcquireOptions {
 }
 
 /// The options of a call, if it has any.
-pub(crate) type CallOptions = Option<Arc<OneAcquire>>;
+pub(crate) type CallOptions = Option<Arc<AcquireCall>>;
 
 /// The options of one acquire call, and the queue position that it last reported.
 #[derive(Debug)]
-pub(crate) struct OneAcquire {
+pub(crate) struct AcquireCall {
     options: AcquireOptions,
     /// The position that was reported last; 0 if none was.
     position: AtomicUsize,
 }
 
-impl OneAcquire {
+impl AcquireCall {
     /// # Errors
     /// `INVALID_ARGUMENT` if the lock may be held for no time at all.
-    pub(crate) fn new(options: AcquireOptions) -> Result<OneAcquire> {
+    pub(crate) fn new(options: AcquireOptions) -> Result<AcquireCall> {
         if let Some(limit) = options.max_hold {
             ranges::MAX_HOLD.check(limit)?;
         }
-        Ok(OneAcquire { options, position: AtomicUsize::new(0) })
+        Ok(AcquireCall { options, position: AtomicUsize::new(0) })
     }
 
     pub(crate) fn max_hold(&self) -> Option<Duration> {

@@ -13,7 +13,7 @@ use crate::runtime::Runtime;
 use crate::util::time::{Instant, timeout_at};
 
 /// The time for which a close, a release or a similar call waits for the server's response if its timeout is 0.
-pub(crate) const ONE_ANSWER: Duration = Duration::from_millis(250);
+pub(crate) const ZERO_TIMEOUT_WAIT: Duration = Duration::from_millis(250);
 
 const CENTURY: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
@@ -56,7 +56,7 @@ impl Deadline {
     }
 
     /// Turns `Once` into a deadline `bound` from now, for calls that would otherwise wait without limit.
-    pub(crate) fn once_within(self, bound: Duration) -> Deadline {
+    pub(crate) fn with_timeout_if_once(self, bound: Duration) -> Deadline {
         if self.is_once() { Deadline::At(Instant::now() + bound) } else { self }
     }
 

@@ -22,7 +22,7 @@ use crate::runtime::{ProcessBound, Runtime, callback};
 use crate::util::time::Instant;
 
 pub use acquire_options::AcquireOptions;
-pub(crate) use acquire_options::{CallOptions, OneAcquire};
+pub(crate) use acquire_options::{AcquireCall, CallOptions};
 pub(crate) use answer::{Answer, answered, spawned};
 use answer::{Recipe, spawned_boxed};
 pub use canceller::Canceller;

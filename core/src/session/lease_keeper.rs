@@ -243,7 +243,7 @@ impl Waiting<'_> {
     }
 
     /// Marks the caller as next in line. The lease is renewed from now on, so that a watch event alone can grant the lock.
-    pub(crate) fn set_next(&mut self) {
+    pub(crate) fn set_next_in_line(&mut self) {
         if !std::mem::replace(&mut self.is_next, true)
             && self.lease_keeper.next.fetch_add(1, Ordering::AcqRel) == 0
         {
@@ -376,7 +376,7 @@ async fn set_watch(tracked: &dyn TrackedNode) -> Option<Result<Watch, WatchEvent
     let session = tracked.session();
     let turn = session.watch_permit().await;
     // Wait until the server has caught up, because a server that does not know the node yet would report it as deleted.
-    let link = session.settled_link().await.ok()?;
+    let link = session.caught_up_link().await.ok()?;
     let watched = link.watch(tracked.node()).await;
     drop(turn);
     match watched {

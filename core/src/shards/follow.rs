@@ -73,7 +73,7 @@ impl<'a> PlanFollower<'a> {
         own: &watch::Sender<BTreeSet<u32>>,
     ) -> Result<Infallible> {
         loop {
-            let Ok(link) = session.settled_link().await else { return std::future::pending().await };
+            let Ok(link) = session.caught_up_link().await else { return std::future::pending().await };
             match self.round(&link, own).await {
                 Ok(()) | Err(Failure::Fault(Fault::Refused(Refusal::BadVersion))) => {}
                 Err(Failure::Fault(Fault::Unknown | Fault::Gone)) => session.wait_reconnect(&link).await,

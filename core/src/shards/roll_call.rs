@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use futures_util::future::try_join_all;
 
-use crate::locks::queue::inspect::GROUP;
+use crate::locks::queue::inspect::NODES_PER_READ;
 use crate::path::ZnodePath;
 use crate::session::{Entry, Fault, Link, Refusal, Write};
 
@@ -41,7 +41,7 @@ async fn read<'a>(
 ) -> Result<Vec<(&'a String, Entry)>, Fault> {
     let paths: Vec<_> = workers.iter().map(|name| group.child(name)).collect();
     let paths: Vec<_> = paths.iter().map(String::as_str).collect();
-    let entries = try_join_all(paths.chunks(GROUP).map(|paths| link.get_all(paths))).await?;
+    let entries = try_join_all(paths.chunks(NODES_PER_READ).map(|paths| link.get_all(paths))).await?;
     let entries = workers.iter().zip(entries.into_iter().flatten());
     let present = entries.filter(|(_, entry)| !matches!(entry, Err(Fault::Refused(Refusal::NoNode))));
     present.map(|(name, entry)| Ok((name, entry?))).collect()

@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::op::{Deadline, Retry};
 use crate::path::ZnodePath;
-use crate::session::containers::KEPT;
+use crate::session::containers::MARKER_CHILD;
 use crate::session::{BatchedLink, Entry, Fault, Link, Refusal, Write};
 
 /// One call on the value at a path.
@@ -36,7 +36,7 @@ impl Call {
     ) -> Result<T> {
         // Set a time limit even for a call that tries only once, because an overloaded server can throttle its request
         // indefinitely.
-        let end = deadline.once_within(context.options().session_timeout / 4);
+        let end = deadline.with_timeout_if_once(context.options().session_timeout / 4);
         let call =
             Arc::new(Call { context, path, retry: deadline.retry(), is_in_doubt: AtomicBool::new(false) });
         end.answer(work(call.clone())).await.map_err(|error| match error.code() {
@@ -56,7 +56,7 @@ impl Call {
         self.read(|link| async move { link.get(self.path.as_str()).await }).await
     }
 
-    /// Returns the sorted names of the node's children, read after a quorum sync. zkcoord's marker child, [`KEPT`], is left out.
+    /// Returns the sorted names of the node's children, read after a quorum sync. zkcoord's marker child, [`MARKER_CHILD`], is left out.
     pub(super) async fn children(&self) -> Result<Vec<String>> {
         let list = |link: Arc<BatchedLink>| async move {
             let quorum_sync = link.send_quorum_sync().await;
@@ -64,7 +64,7 @@ impl Call {
             quorum_synced.and(names)
         };
         let mut names = self.read(list).await?.unwrap_or_default();
-        names.retain(|name| name != KEPT);
+        names.retain(|name| name != MARKER_CHILD);
         names.sort_unstable();
         Ok(names)
     }

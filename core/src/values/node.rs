@@ -1,11 +1,11 @@
 //! Writes plain bytes to a node, for values and for guarded writes. The servers delete a childless container even if it has data,
-//! so a node that may be a container also gets a *marker* child, [`KEPT`] (`session/link/containers.rs`).
+//! so a node that may be a container also gets a *marker* child, [`MARKER_CHILD`] (`session/link/containers.rs`).
 
 use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join};
 
-use crate::session::containers::{KEPT, Placeholder};
+use crate::session::containers::{MARKER_CHILD, Placeholder};
 use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Stat, Write, Written};
 
 /// The reason that an error gives for [`Attempt::Unmarked`].
@@ -26,7 +26,7 @@ enum Kind {
     Unread,
     Missing,
     Placeholder,
-    /// The node may be a container, so a write must add the marker child [`KEPT`] to stop the servers from deleting it.
+    /// The node may be a container, so a write must add the marker child [`MARKER_CHILD`] to stop the servers from deleting it.
     Directory,
     /// The node already has the marker child.
     Kept,
@@ -57,7 +57,7 @@ impl<'a> Node<'a> {
         if found.as_ref().is_ok_and(|found| found.stat.children.count > 0) {
             // Look for the marker child, and then read the node again. If the marker is missing, the whole node may have been
             // deleted since the first read.
-            (marker, found) = join(link.next_number(&format!("{path}/{KEPT}")), link.acl(path)).await;
+            (marker, found) = join(link.next_number(&format!("{path}/{MARKER_CHILD}")), link.acl(path)).await;
         }
         let found = match found {
             Err(Fault::Refused(Refusal::NoNode)) => {
@@ -121,7 +121,7 @@ impl<'a> Node<'a> {
         checks: &[Write<'_>],
         write: &Write<'_>,
     ) -> Result<Attempt, MultiFault> {
-        let (kept, placeholder) = (format!("{}/{KEPT}", self.path), Placeholder::at(self.path));
+        let (kept, placeholder) = (format!("{}/{MARKER_CHILD}", self.path), Placeholder::at(self.path));
         let keep = Write::Create { path: &kept, data: b"", mode: NodeMode::Persistent };
         let (before, after) = match (write, self.kind) {
             (Write::Create { .. }, Kind::Placeholder) => (placeholder.delete().to_vec(), vec![keep]),
@@ -204,7 +204,7 @@ impl<'a> Node<'a> {
 
     /// Adds the marker to the node that was just written.
     async fn mark(&self, link: &Link, czxid: i64, version: i32) -> Result<(), Fault> {
-        let kept = format!("{}/{KEPT}", self.path);
+        let kept = format!("{}/{MARKER_CHILD}", self.path);
         // Check the version too, or the marker could be added to a directory that has replaced the node.
         let mut writes = vec![
             Write::Create { path: &kept, data: b"", mode: NodeMode::Persistent },
@@ -233,7 +233,7 @@ impl<'a> Node<'a> {
         };
         // Ignore the marker child if the node is readable, because the next attempt will find the marker and delete it too. For
         // an unread node it would not, so the marker counts as a real child.
-        names.retain(|name| name != KEPT || self.found.is_none());
+        names.retain(|name| name != MARKER_CHILD || self.found.is_none());
         link.delete_placeholders(self.path, &names).await.map_err(MultiFault::whole)
     }
 }

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
 use crate::session::{BatchedLink, Entry, Fault, Followed, Refusal, Watch};
@@ -76,7 +76,7 @@ impl<T: Clone + PartialEq + Send + Sync + 'static> Watcher<T> {
                 Ok((Seen(decode(path, entry)), watch))
             };
             let next = watcher.followed.next(read, deadline.retry());
-            let outcome = deadline.once_within(ONE_ANSWER).run(next).await;
+            let outcome = deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT).run(next).await;
             outcome.transpose()?.flatten().ok_or_else(|| watcher.unchanged(path))?.0
         };
         Op::new(context.runtime(), follow).observed(move |outcome, _| {

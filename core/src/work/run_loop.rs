@@ -75,7 +75,7 @@ impl RunLoop {
         Op::attempt(|| {
             let state = self.state.get()?.clone();
             Ok(Op::new(&self.runtime, move |deadline| async move {
-                let next = deadline.once_within(Duration::ZERO).run(state.next()).await;
+                let next = deadline.with_timeout_if_once(Duration::ZERO).run(state.next()).await;
                 let message = match state.control.recipe {
                     Recipe::Election => "timed out waiting to lead",
                     Recipe::Shards => "timed out waiting for another shard",

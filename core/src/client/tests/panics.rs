@@ -16,7 +16,7 @@ use crate::ledger::{Ledgers, Model};
 use crate::op::Deadline;
 use crate::path::ZnodePath;
 use crate::runtime::panic_all;
-use crate::session::{Moment, State};
+use crate::session::{LeaderTimeRange, State};
 
 const TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -91,7 +91,7 @@ impl Model for PanickingSum {
         vec![*state]
     }
 
-    fn apply(&self, state: &mut u8, change: &u8, _: Moment) -> Result<(u8, bool)> {
+    fn apply(&self, state: &mut u8, change: &u8, _: LeaderTimeRange) -> Result<(u8, bool)> {
         assert_ne!(*change, 0);
         *state += change;
         Ok((*state, true))

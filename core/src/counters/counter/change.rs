@@ -10,7 +10,7 @@ use super::format::text_error;
 use crate::counters::text::holds_text;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Model, Reply};
-use crate::session::{Entry, Moment};
+use crate::session::{Entry, LeaderTimeRange};
 
 /// A handle's default value and bounds. They are passed along with each change, so handles with different bounds may share a node
 /// and even a write.
@@ -238,7 +238,7 @@ impl Model for CounterFormat {
         matches!(content, Content::Foreign(_))
     }
 
-    fn apply(&self, content: &mut Content, change: &Change, _: Moment) -> Result<(Applied, bool)> {
+    fn apply(&self, content: &mut Content, change: &Change, _: LeaderTimeRange) -> Result<(Applied, bool)> {
         let default = change.bounds.default;
         let before = match (content.value_or(default, change.is_explicit), change.update) {
             (Err(_), Update::Repair(_)) => default,
@@ -269,7 +269,8 @@ mod tests {
         update: Update,
         bounds: Bounds,
     ) -> Result<(i64, bool)> {
-        let applied = format.apply(value, &Change { update, bounds, is_explicit: false }, Moment::UNKNOWN)?.0;
+        let applied =
+            format.apply(value, &Change { update, bounds, is_explicit: false }, LeaderTimeRange::UNKNOWN)?.0;
         Ok((applied.after, applied.written))
     }
 

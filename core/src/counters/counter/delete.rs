@@ -19,11 +19,11 @@ use super::{Counter, CounterFormat, Encoding};
 use crate::context::Context;
 use crate::counters::stripes::{LIVE, is_stripe, live_marker_path, merge_stripes};
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::{Ledger, NodePin, STRIPED, delete_each, is_record, page_size};
+use crate::ledger::{Ledger, NodePin, STRIPED_MARKER, delete_each, is_record, page_size};
 use crate::metrics::Instruments;
 use crate::op::{Deadline, Op, Retry};
 use crate::path::ZnodePath;
-use crate::session::containers::KEPT;
+use crate::session::containers::MARKER_CHILD;
 use crate::session::{BatchedLink, Entry, Fault, Link, Refusal, Write};
 
 /// How many times step 4 may make no progress before the delete fails.
@@ -212,7 +212,7 @@ impl Deletion {
         writes.extend(paths.iter().map(|path| Write::Delete { path, version: None }));
         let version = pin.is_none().then_some(node.version);
         writes.push(Write::Delete { path: self.path.as_str(), version });
-        if node.stat().is_directory() || names.iter().any(|name| name == KEPT) {
+        if node.stat().is_directory() || names.iter().any(|name| name == MARKER_CHILD) {
             link.note_directory_delete(self.path.as_str());
         }
         let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
@@ -242,8 +242,9 @@ impl Deletion {
     ) -> Result<Attempt, Fault> {
         let mut removed = merge_stripes(link, self.path.as_str(), i64::MAX, false).await?.len();
         for names in names.chunks(page_size(self.path.as_str())) {
-            let records =
-                names.iter().filter(|name| is_record(name) && ![KEPT, STRIPED].contains(&name.as_str()));
+            let records = names
+                .iter()
+                .filter(|name| is_record(name) && ![MARKER_CHILD, STRIPED_MARKER].contains(&name.as_str()));
             let mut paths: Vec<_> = records.map(|name| self.path.child(name)).collect();
             paths.retain(|path| pin.is_none_or(|pin| pin.path() != path));
             let deletes: Vec<_> = paths.iter().map(|path| Write::Delete { path, version: None }).collect();

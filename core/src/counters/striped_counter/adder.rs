@@ -362,10 +362,10 @@ async fn wait_until_abandoned(context: &Context) {
     let mut before = None;
     loop {
         sleep(context.options().session_timeout).await;
-        let disuse = context.disuse();
-        if disuse.is_some() && disuse == before {
+        let unused_generation = context.unused_generation();
+        if unused_generation.is_some() && unused_generation == before {
             return;
         }
-        before = disuse;
+        before = unused_generation;
     }
 }

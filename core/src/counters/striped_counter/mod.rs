@@ -17,7 +17,7 @@
 //! 5. `sum`: a quorum sync, and a read of the base and all stripes (`sum.rs`).
 //! 6. Merge: a client that sums or creates a stripe, and sees stripes without a child, adds them to the base (`../stripes.rs`). A
 //!    process that was killed leaves a stripe with a child. It is merged likewise, and the child deleted, if it was written
-//!    [`KEEP`](crate::ledger::KEEP) earlier than the youngest node of the counter, by the server's clock. If its owner is still
+//!    [`RECORD_RETENTION`](crate::ledger::RECORD_RETENTION) earlier than the youngest node of the counter, by the server's clock. If its owner is still
 //!    alive, it creates a new stripe. `merge.rs` decides when to merge.
 //!
 //! `reset.rs` describes `sum_then_reset`.

@@ -21,7 +21,7 @@ use crate::context::Context;
 use crate::counters::counter::CounterFormat;
 use crate::counters::stripes::{PREFIX, live_marker_path};
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::{KEEP, NodePin};
+use crate::ledger::{NodePin, RECORD_RETENTION};
 use crate::op::{Op, Retry};
 use crate::session::{Fault, NodeMode, Refusal, Write};
 use crate::util::time::BootInstant;
@@ -162,7 +162,9 @@ impl Adder {
                 (Err(fault), _) | (_, Err(fault)) if is_lost(&fault) => session.wait_reconnect(&link).await,
                 (_, Ok(_)) => return Ok(true),
                 // After this long, a missing receipt proves nothing, because it may have been merged.
-                (_, Err(Fault::Refused(Refusal::NoNode))) if sent.until(BootInstant::now()) > KEEP / 2 => {
+                (_, Err(Fault::Refused(Refusal::NoNode)))
+                    if sent.until(BootInstant::now()) > RECORD_RETENTION / 2 =>
+                {
                     return Err(self.sum_is_indeterminate("no server could be reached for too long"));
                 }
                 (Ok(()) | Err(Fault::Refused(Refusal::NoNode)), Err(Fault::Refused(Refusal::NoNode))) => {

@@ -10,7 +10,7 @@ use crate::context::Context;
 use crate::counters::counter::CounterFormat;
 use crate::counters::stripes::{PREFIX, add_markers, live_marker_path};
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::{STRIPED, clean_up};
+use crate::ledger::{STRIPED_MARKER, clean_up};
 use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::parents::{ParentsError, make_parents};
@@ -201,7 +201,7 @@ impl Adder {
     /// Creates the base as a persistent node that holds 0, with a marker child that distinguishes it from a plain counter. If its
     /// parents are missing, creates those instead.
     async fn create_base(&self, link: &Link) -> Result<(), ParentsError> {
-        let (zero, mark) = (CounterFormat::I64.encode(0), self.path.child(STRIPED));
+        let (zero, mark) = (CounterFormat::I64.encode(0), self.path.child(STRIPED_MARKER));
         let writes = [
             Write::Create { path: self.path(), data: &zero, mode: NodeMode::Persistent },
             Write::Create { path: &mark, data: b"", mode: NodeMode::Persistent },

@@ -21,7 +21,7 @@ use crate::counters::counter::Encoding;
 use crate::counters::stripes::{is_abandoned_stripe, is_stripe};
 use crate::error::{Error, ErrorCode, Result};
 use crate::format::{Format, Spelling};
-use crate::ledger::{KEEP, page_size};
+use crate::ledger::{RECORD_RETENTION, page_size};
 use crate::op::Retry;
 use crate::session::parents::ParentsError;
 use crate::session::{Entry, Fault, Found, Link, QuorumSync, Read, Refusal};
@@ -137,10 +137,10 @@ impl Adder {
         names: &[String],
         seen: &mut BTreeMap<String, Part>,
     ) -> Result<Option<Vec<Part>>, ParentsError> {
-        // Don't read abandoned stripes again. Test for that at a time `KEEP / 2` ahead, to also cover the stripes that become old
+        // Don't read abandoned stripes again. Test for that at a time `RECORD_RETENTION / 2` ahead, to also cover the stripes that become old
         // enough for other clients to merge during this read.
         let youngest = seen.values().map(|part| part.mtime).max().unwrap_or(0);
-        let soon = youngest.saturating_add(KEEP.as_millis() as i64 / 2);
+        let soon = youngest.saturating_add(RECORD_RETENTION.as_millis() as i64 / 2);
         let may_change = |part: &Part| !is_abandoned_stripe(part.has_children, part.mtime, soon);
         let mut unread: Vec<_> = names.iter().filter(|name| seen.get(*name).is_none_or(may_change)).collect();
         unread.sort_by_cached_key(|name| Reverse(seen.get(*name).map_or(i64::MAX, |part| part.mtime)));

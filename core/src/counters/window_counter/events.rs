@@ -24,7 +24,7 @@ use super::bytes;
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::ledger::Model;
 use crate::ranges;
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 
 /// The length of a window, and the number of buckets into which it is divided.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -50,7 +50,7 @@ impl Window {
     }
 
     /// Returns the number of events that count at this moment.
-    fn count(&self, events: &Events, now: Moment) -> u64 {
+    fn count(&self, events: &Events, now: LeaderTimeRange) -> u64 {
         let first = self.first_counted(now);
         events.buckets.iter().filter(|(bucket, _)| *bucket >= first).map(|(_, count)| count).sum()
     }
@@ -59,7 +59,7 @@ impl Window {
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the node has unexpired events that were recorded with a different window.
-    pub(super) fn checked_count(&self, events: &Events, now: Moment) -> Result<u64> {
+    pub(super) fn checked_count(&self, events: &Events, now: LeaderTimeRange) -> Result<u64> {
         let Some((other, path)) = events.other.as_deref() else { return Ok(self.count(events, now)) };
         if other.count(events, now) == 0 {
             return Ok(0);
@@ -88,7 +88,7 @@ impl Window {
     }
 
     /// Returns the first bucket that counts at this moment.
-    fn first_counted(&self, now: Moment) -> u64 {
+    fn first_counted(&self, now: LeaderTimeRange) -> u64 {
         self.bucket(now.earliest).saturating_sub(self.buckets.into())
     }
 
@@ -194,7 +194,7 @@ impl Model for Window {
         Some(i64::try_from(begin).unwrap_or(i64::MAX))
     }
 
-    fn apply(&self, events: &mut Events, change: &Change, now: Moment) -> Result<(u64, bool)> {
+    fn apply(&self, events: &mut Events, change: &Change, now: LeaderTimeRange) -> Result<(u64, bool)> {
         let n = match change {
             Change::Add(n) if *n > 0 => *n,
             Change::Add(_) | Change::Count => return Ok((self.checked_count(events, now)?, false)),
@@ -227,11 +227,11 @@ mod tests {
         Window::new(Duration::from_micros(micros), buckets).unwrap()
     }
 
-    fn at(micros: i64) -> Moment {
-        Moment { earliest: micros, latest: micros }
+    fn at(micros: i64) -> LeaderTimeRange {
+        LeaderTimeRange { earliest: micros, latest: micros }
     }
 
-    fn add(window: &Window, events: &mut Events, n: u64, now: Moment) -> u64 {
+    fn add(window: &Window, events: &mut Events, n: u64, now: LeaderTimeRange) -> u64 {
         window.apply(events, &Change::Add(n), now).unwrap().0
     }
 
@@ -274,7 +274,7 @@ mod tests {
                 _ => random.i64(0..=(width / buckets) as i64),
             };
             let (before, after) = (random.u64(..=uncertainty) as i64, random.u64(..=uncertainty) as i64);
-            let now = Moment { earliest: time - before, latest: time + after };
+            let now = LeaderTimeRange { earliest: time - before, latest: time + after };
             let n = random.u64(..3);
             if n > 0 {
                 list.push((time, after, n));

@@ -7,7 +7,7 @@ use super::events::{Change, Window};
 use crate::error::Result;
 use crate::ledger::Model;
 use crate::ledger::property::{self, NOW};
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 
 fn window() -> Window {
     Window::new(Duration::from_secs(60), 60).expect("a valid window")
@@ -16,7 +16,7 @@ fn window() -> Window {
 pub(crate) fn samples() -> Vec<Vec<u8>> {
     let (window, mut events) = (window(), window().absent());
     let add = |(ago, count): (i64, u64)| {
-        let then = Moment { earliest: NOW.earliest - ago, latest: NOW.latest - ago };
+        let then = LeaderTimeRange { earliest: NOW.earliest - ago, latest: NOW.latest - ago };
         window.apply(&mut events, &Change::Add(count), then).expect("a valid add");
         window.encode(&events)
     };

@@ -11,7 +11,7 @@ use super::{AbsenceRules, MissGuardState};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Guard;
 use crate::op::{Deadline, Op, Retry};
-use crate::session::{Fault, Link, Moment, Refusal, Write, Written};
+use crate::session::{Fault, LeaderTimeRange, Link, Refusal, Write, Written};
 use crate::util::time::{BootInstant, Instant};
 
 /// Extra lifetime for a tombstone, so that it outlasts its record even if the clocks drift. The tombstone expires by this
@@ -32,7 +32,7 @@ pub(super) struct Load {
     pub(super) version: Option<NodeVersion>,
     pub(super) record: Record,
     /// When the load began, by the leader's clock.
-    pub(super) began: Moment,
+    pub(super) began: LeaderTimeRange,
     /// When the load began, by this machine's clock.
     pub(super) started: Instant,
 }

@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::error::Result;
 use crate::op::Retry;
 use crate::path::ZnodePath;
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 use crate::session::parents::{ParentsError, make_parents};
 use crate::session::{BatchedLink, Entry, Fault, MultiFault, NodeMode, Refusal, Write, time_probe};
 use crate::util::time::{BootInstant, Instant};
@@ -175,7 +175,7 @@ impl Key {
     }
 
     /// Returns the time on the leader's clock, if it is known.
-    pub(super) fn time(&self) -> Option<Moment> {
+    pub(super) fn time(&self) -> Option<LeaderTimeRange> {
         self.context.server_time_now()
     }
 

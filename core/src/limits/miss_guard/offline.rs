@@ -17,7 +17,7 @@ use crate::limits::on_unreachable::{OnUnreachable, note_degraded, unreachable};
 use crate::metrics::Instruments;
 use crate::op::Deadline;
 use crate::path::directory_of;
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 use crate::util::time::Instant;
 
 /// Returns the result of `search`. If no server can be reached, returns the fallback that `on_unreachable` selects.
@@ -77,8 +77,12 @@ async fn begin_offline(
         Some(LocalAnswer::Lock(lock)) => Some(lock),
         None => None,
     };
-    let load =
-        Load { version: None, record: Record::default(), began: Moment::UNKNOWN, started: Instant::now() };
+    let load = Load {
+        version: None,
+        record: Record::default(),
+        began: LeaderTimeRange::UNKNOWN,
+        started: Instant::now(),
+    };
     let held = HeldTurn { guard: None, local_lock, local, key, rules, load, shares: options.share };
     Ok(SharedLookup::Load(LoadTurn::new(held, options.timeout)))
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::AbsenceRules;
 use crate::error::Result;
 use crate::format::{Format, Spelling};
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 
 /// The longest possible hold, in microseconds. If the end of a hold is more uncertain than this, the record is corrupt, and
 /// lookups ignore the hold.
@@ -25,7 +25,7 @@ pub(super) struct Record {
 struct Hold {
     /// A lower bound on the time at which that load began.
     from: i64,
-    until: Moment,
+    until: LeaderTimeRange,
 }
 
 /// What a key's record says about the key at a given time.
@@ -50,7 +50,7 @@ impl Record {
     }
 
     /// Returns the record after one more miss, of a load that began at `began`.
-    pub(super) fn after_miss(&self, began: Moment, rules: AbsenceRules) -> Record {
+    pub(super) fn after_miss(&self, began: LeaderTimeRange, rules: AbsenceRules) -> Record {
         let (window, hold) = (rules.window.as_micros() as i64, rules.hold.as_micros() as i64);
         // Clamp misses in the future to now. They occur only if a new leader's clock is behind.
         let before = self.misses.iter().map(|miss| (*miss).min(began.latest));
@@ -58,12 +58,12 @@ impl Record {
         let mut misses: Vec<_> = recent.chain([began.latest]).collect();
         let threshold = rules.threshold as usize;
         misses.drain(..misses.len().saturating_sub(threshold));
-        let until = Moment { earliest: began.earliest + hold, latest: began.latest + hold };
+        let until = LeaderTimeRange { earliest: began.earliest + hold, latest: began.latest + hold };
         let hold = (misses.len() == threshold).then_some(Hold { from: began.earliest, until });
         Record { misses, hold }
     }
 
-    pub(super) fn state(&self, now: Moment) -> KeyState {
+    pub(super) fn state(&self, now: LeaderTimeRange) -> KeyState {
         match self.hold {
             // Ignore a hold that begins in the future, which happens if a new leader's clock is behind. An extra load is better
             // than reporting the key as absent for too long.
@@ -113,7 +113,7 @@ impl Record {
         let mut times = times.iter().map(|time| i64::from_be_bytes(*time));
         let mut next = || times.next().unwrap_or(0);
         let (from, earliest, latest) = (next(), next(), next());
-        let hold = (latest != 0).then_some(Hold { from, until: Moment { earliest, latest } });
+        let hold = (latest != 0).then_some(Hold { from, until: LeaderTimeRange { earliest, latest } });
         Ok(Record { misses: times.collect(), hold })
     }
 }
@@ -132,8 +132,8 @@ mod tests {
     const RULES: AbsenceRules =
         AbsenceRules { threshold: 3, window: Duration::from_millis(600), hold: Duration::from_millis(300) };
 
-    fn exactly(ms: i64) -> Moment {
-        Moment { earliest: ms * MS, latest: ms * MS }
+    fn exactly(ms: i64) -> LeaderTimeRange {
+        LeaderTimeRange { earliest: ms * MS, latest: ms * MS }
     }
 
     fn after(misses: &[i64], rules: AbsenceRules) -> Record {
@@ -159,17 +159,17 @@ mod tests {
     #[test]
     fn uncertain_times_neither_extend_a_hold_nor_allow_an_early_load() {
         let one = AbsenceRules { threshold: 1, ..RULES };
-        let began = Moment { earliest: 1000 * MS, latest: 1010 * MS };
+        let began = LeaderTimeRange { earliest: 1000 * MS, latest: 1010 * MS };
         let record = Record::default().after_miss(began, one);
         let between =
-            |earliest, latest| record.state(Moment { earliest: earliest * MS, latest: latest * MS });
+            |earliest, latest| record.state(LeaderTimeRange { earliest: earliest * MS, latest: latest * MS });
         assert_eq!(between(1280, 1299), KeyState::Absent);
         assert_eq!(between(1280, 1300), KeyState::Uncertain(Duration::from_millis(30)));
         assert_eq!(between(1309, 1330), KeyState::Uncertain(Duration::from_millis(1)));
         assert_eq!(between(1310, 1330), KeyState::Open);
         assert_eq!(between(900, 999), KeyState::Open, "the clock is behind");
         assert_eq!(
-            record.state(Moment::UNKNOWN),
+            record.state(LeaderTimeRange::UNKNOWN),
             KeyState::Uncertain(Duration::from_micros(i64::MAX as u64))
         );
     }
@@ -188,8 +188,10 @@ mod tests {
             let (mut now, mut loads, mut record) = (1_000_000 * MS, Vec::<i64>::new(), Record::default());
             for _ in 0..200 {
                 now += random.i64(1..100 * MS);
-                let known =
-                    Moment { earliest: now - random.i64(0..20 * MS), latest: now + random.i64(0..20 * MS) };
+                let known = LeaderTimeRange {
+                    earliest: now - random.i64(0..20 * MS),
+                    latest: now + random.i64(0..20 * MS),
+                };
                 record = Record::decode("/r", &record.encode()).unwrap();
                 match record.state(known) {
                     KeyState::Absent => assert!(now < loads.last().unwrap() + hold, "{round}: held too long"),

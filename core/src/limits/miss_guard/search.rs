@@ -117,8 +117,8 @@ impl Search {
             let Some(guard) = acquired else {
                 return Err(self.timed_out());
             };
-            let created =
-                (self.attempt.made_levels > 0).then(|| LastRead::created(requested_at, guard.token() as i64));
+            let created = (self.attempt.created_directories > 0)
+                .then(|| LastRead::created(requested_at, guard.token() as i64));
             match self.decide(&guard, created, &first_read, &local).await? {
                 Decision::Absent => return Ok(SharedLookup::Absent),
                 Decision::Load(load) => {

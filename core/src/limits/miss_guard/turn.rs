@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 
 use super::held_turn::{HeldTurn, Verdict};
 use crate::error::{Error, ErrorCode, Result};
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Answer, Deadline, Op, spawned};
 use crate::runtime::ProcessBound;
 use crate::util::debug::debug_fields;
@@ -229,7 +229,7 @@ impl OnUnconfirmed {
     /// Returns how long a call with this deadline waits for the servers to confirm.
     fn wait_until(self, deadline: Deadline) -> Deadline {
         let limit = Instant::now() + REPORT_LIMIT;
-        match (self, deadline.once_within(ONE_ANSWER)) {
+        match (self, deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT)) {
             (OnUnconfirmed::IsLogged, Deadline::At(at)) => Deadline::At(at.min(limit)),
             (OnUnconfirmed::IsLogged, _) => Deadline::At(limit),
             (OnUnconfirmed::Fails, deadline) => deadline,

@@ -14,7 +14,7 @@ use super::answers::no_response;
 use super::local::{Grant, Recipient};
 use crate::error::{Error, ErrorCode};
 use crate::limits::on_unreachable::{OnUnreachable, then};
-use crate::locks::acquire::TRIES_PER_SESSION_TIMEOUT;
+use crate::locks::acquire::TRY_TIMEOUT_DIVISOR;
 use crate::op::{Deadline, Op, spawned};
 
 /// Permits that were taken as an estimate. Returned by [`RateLimiter::reserve`].
@@ -137,7 +137,7 @@ impl PermitReservation {
             let deadline = match deadline {
                 Deadline::At(_) => deadline,
                 Deadline::Never | Deadline::Once => {
-                    Deadline::after(Some(context.supervisor().session_timeout() / TRIES_PER_SESSION_TIMEOUT))
+                    Deadline::after(Some(context.supervisor().session_timeout() / TRY_TIMEOUT_DIVISOR))
                 }
             };
             let runtime = context.runtime().clone();

@@ -372,7 +372,7 @@ impl Guard {
                 let timed_out = || Error::new(ErrorCode::Timeout, "the lock was not lost within the timeout");
                 holds.iter().for_each(|hold| hold.listen(&listener));
                 let any = select_all(holds.iter().map(|hold| Box::pin(hold.lost())));
-                let lost = deadline.once_within(Duration::ZERO).run(any).await;
+                let lost = deadline.with_timeout_if_once(Duration::ZERO).run(any).await;
                 let (loss, ..) = lost.ok_or_else(timed_out)?;
                 // Mark the loss as seen here, because the caller may continue before the report reaches the holds.
                 holds.iter().for_each(|hold| hold.held_node().note_listener_notified(&listener));

@@ -12,7 +12,7 @@ use crate::context::Context;
 use crate::error::Error;
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
-use crate::op::deadline::ONE_ANSWER;
+use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Answer, Op, answered};
 use crate::runtime::ProcessBound;
 use crate::session::TrackedNode;
@@ -48,10 +48,14 @@ impl Guard {
             let releasing = Op::starting(&state.context.runtime().clone(), move |deadline| {
                 let unused = holds.iter().filter_map(|hold| end_hold(&context, hold)).collect();
                 let Some(deletion) = delete(&context, unused) else { return Ok(answered(Ok(()))) };
-                Ok(deadline.once_within(ONE_ANSWER).race(context.runtime(), deletion, move || {
-                    let message = format!("lock {node}: the server has not confirmed its release yet");
-                    Error::unanswered(message)
-                }))
+                Ok(deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT).race(
+                    context.runtime(),
+                    deletion,
+                    move || {
+                        let message = format!("lock {node}: the server has not confirmed its release yet");
+                        Error::unanswered(message)
+                    },
+                ))
             });
             Ok(releasing.observed(move |_, _| drop(client)))
         })

@@ -10,7 +10,7 @@ use crate::locks::guard::Guard;
 use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner::role::Requester;
 use crate::metrics::labels::Acquire;
-use crate::op::{Answer, CallOptions, OneAcquire};
+use crate::op::{AcquireCall, Answer, CallOptions};
 use crate::stats::Wait;
 
 /// A pending acquire in a local queue.
@@ -39,7 +39,7 @@ impl Waiter {
     }
 
     /// Returns the waiter's options if they depend on its position in the queue, as `max_waiters` does.
-    fn queue_options(&self) -> Option<&OneAcquire> {
+    fn queue_options(&self) -> Option<&AcquireCall> {
         self.options.as_deref().filter(|options| options.needs_position())
     }
 

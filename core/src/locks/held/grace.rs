@@ -74,7 +74,7 @@ impl HeldNode {
     /// Waits out the grace period of a holder that has resigned, and renews the lease meanwhile (steps 2 and 3).
     async fn resignation_ended(&self) {
         let mut renewal = Waiting::new(&self.session);
-        renewal.set_next();
+        renewal.set_next_in_line();
         let cut_short = async {
             tokio::select! {
                 biased;

@@ -88,7 +88,7 @@ pub(crate) async fn run(
     let mut reads = matches!(write, GuardedWrite::Delete { .. });
     let mut is_overtaken = false;
     // Set a time limit even for a call that tries only once, because an overloaded server can throttle its request indefinitely.
-    let end = deadline.once_within(session.timeout());
+    let end = deadline.with_timeout_if_once(session.timeout());
     let (link, fault) = loop {
         let link = match deadline.is_once() {
             // Check for an expired session explicitly. A hold that has resigned keeps the state `Resigned` when its session ends,

@@ -129,7 +129,7 @@ impl HeldNode {
 
     async fn retain(&self) {
         let mut renewal = Waiting::new(&self.session);
-        renewal.set_next();
+        renewal.set_next_in_line();
         tokio::select! {
             biased;
             () = self.until(|phase| phase != Phase::Retained) => {}

@@ -90,7 +90,7 @@ impl Queued<'_> {
     async fn watch_own(&mut self) -> Result<(), Interruption> {
         let permit = self.session.watch_permit().await;
         loop {
-            let link = self.session.settled_link().await.map_err(|_| Interruption::Requeue)?;
+            let link = self.session.caught_up_link().await.map_err(|_| Interruption::Requeue)?;
             match self.watches.watch_own(&link, &self.own.path).await {
                 Ok(()) => return Ok(()),
                 Err(Fault::Unknown) => self.session.wait_reconnect(&link).await,

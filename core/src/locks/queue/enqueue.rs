@@ -92,7 +92,7 @@ impl LockAttempt {
             drop(session.delete_lost_in(&link, &self.directory));
             let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
             let search = self.search.take();
-            self.made_levels = 0;
+            self.created_directories = 0;
             let create =
                 link.create_grouped(self.directory.child(&name_prefix), identity.clone(), grouping, search);
             let lists = lists && !create.expects_new_directory();
@@ -105,7 +105,7 @@ impl LockAttempt {
             let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
             let created = match created {
                 Ok((created, levels @ 1..)) => {
-                    self.made_levels = levels;
+                    self.created_directories = levels;
                     let names = Arc::new(Listing::new(vec![name_of(&created.path).to_owned()]));
                     return Ok((created, Some(View { names, shared: None })));
                 }
@@ -192,7 +192,7 @@ impl LockAttempt {
         let path = self.directory.child(name);
         let _permit = session.watch_permit().await;
         loop {
-            let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
+            let link = session.caught_up_link().await.map_err(|_| Interruption::Requeue)?;
             match link.get(&path).await {
                 Ok(entry) => {
                     session.ephemerals().note_found(&self.directory, name_prefix, std::slice::from_ref(name));

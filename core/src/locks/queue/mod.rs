@@ -81,7 +81,7 @@ pub(crate) struct LockAttempt {
     /// How the next create looks for missing directories.
     pub(crate) search: Search,
     /// The number of directories that were created in one transaction with the attempt's latest node.
-    pub(crate) made_levels: usize,
+    pub(crate) created_directories: usize,
     pub(crate) read_ahead: Option<Box<ReadAhead>>,
     retry: Retry,
     own_node: Option<OwnNode>,
@@ -171,7 +171,7 @@ impl LockAttempt {
             kind,
             retry: Retry::UntilDone,
             search: Search::new(1),
-            made_levels: 0,
+            created_directories: 0,
             read_ahead: None,
             own_node: None,
             on_behind: None,
@@ -258,7 +258,7 @@ impl LockAttempt {
     /// connections.
     async fn list(&self, session: &Arc<Session>) -> Result<Names, Interruption> {
         loop {
-            let link = session.settled_link().await.map_err(|_| Interruption::Requeue)?;
+            let link = session.caught_up_link().await.map_err(|_| Interruption::Requeue)?;
             match link.children_grouped(&self.directory).await {
                 Ok(names) => return Ok(names),
                 Err(Fault::Unknown) => session.wait_reconnect(&link).await,

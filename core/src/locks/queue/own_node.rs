@@ -41,13 +41,13 @@ impl OwnNode {
     pub(super) async fn answer(&mut self) -> Result<(Created, usize), Fault> {
         let NodeState::Pending { create, .. } = &mut self.state else { return Err(Fault::Unknown) };
         let outcome = create.answer().await;
-        let made_levels = create.made_levels();
+        let created_directories = create.created_directories();
         self.store_create_outcome(match &outcome {
             Ok(created) => Ok(Some(created.clone())),
             Err(Fault::Refused(_)) => Ok(None),
             Err(fault) => Err(fault.clone()),
         });
-        outcome.map(|created| (created, made_levels))
+        outcome.map(|created| (created, created_directories))
     }
 
     /// Deletes the node, if it exists, and returns when it is gone. It is safe to cancel this call and repeat it.

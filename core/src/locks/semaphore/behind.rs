@@ -16,7 +16,7 @@ use super::count::{StoredTotal, children, count_held, subject};
 use crate::context::Context;
 use crate::error::{Error, Result};
 use crate::locks::queue::{Blocker, first_contender};
-use crate::op::OneAcquire;
+use crate::op::AcquireCall;
 use crate::path::ZnodePath;
 use crate::session::{BatchedLink, Fault, Names, Refusal, WatchEvent};
 
@@ -58,7 +58,7 @@ impl GateObserver {
 
     /// Waits until it is certain that the call's `max_waiters` is exceeded, and returns the error for that. `blocker` is the
     /// call's predecessor at the gate.
-    pub(super) async fn until_max_waiters_exceeded(self, options: &OneAcquire, blocker: &Blocker) -> Error {
+    pub(super) async fn until_max_waiters_exceeded(self, options: &AcquireCall, blocker: &Blocker) -> Error {
         loop {
             self.others.notified().await;
             let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());

@@ -19,7 +19,7 @@ use super::node::ExpiredNode;
 use super::report::Kind;
 use super::requests;
 use crate::context::{Context, PerClient};
-use crate::locks::queue::inspect::GROUP;
+use crate::locks::queue::inspect::NODES_PER_READ;
 use crate::once;
 use crate::path::{SWEEP_PIN, name_of};
 use crate::session::{BatchedLink, Fault, Link, NodeMode, Refusal, Session, Write};
@@ -78,7 +78,7 @@ async fn pin_and_delete(
         (0..pins.len()).filter(|index| pins[*index].is_some() && outcomes[*index].is_ok()).collect();
 
     let paths: Vec<_> = pinned.iter().map(|index| garbage[*index].path.as_str()).collect();
-    let found = requests::read(link, &paths, GROUP, |_, entry| (entry.czxid, entry.version)).await?;
+    let found = requests::read(link, &paths, NODES_PER_READ, |_, entry| (entry.czxid, entry.version)).await?;
     for (index, found) in pinned.iter().zip(found) {
         let ExpiredNode { czxid, version, .. } = garbage[*index];
         outcomes[*index] =
@@ -91,7 +91,7 @@ async fn pin_and_delete(
         pinned.iter().flat_map(|index| garbage[*index].parts.iter().map(move |part| (*index, part)));
     let records: Vec<_> = records.filter(|(_, (path, ..))| name_of(path) == once::RECORD).collect();
     let paths: Vec<_> = records.iter().map(|(_, (path, ..))| path.as_str()).collect();
-    let found = requests::read(link, &paths, GROUP, |_, entry| entry.czxid).await?;
+    let found = requests::read(link, &paths, NODES_PER_READ, |_, entry| entry.czxid).await?;
     for ((index, (.., czxid)), found) in records.into_iter().zip(found) {
         if outcomes[index].is_ok() && found != Ok(*czxid) {
             outcomes[index] = Err(Refusal::BadVersion);
@@ -129,7 +129,9 @@ fn unpin(path: &str) -> Write<'_> {
 /// Deletes the pins that belong to this session, after a lost connection (step 4).
 async fn delete_own_pins(session: &Session, link: &Link, pins: &[&str]) -> Result<(), Fault> {
     let mut own = Vec::new();
-    for (pin, owner) in pins.iter().zip(requests::read(link, pins, GROUP, |_, entry| entry.owner).await?) {
+    for (pin, owner) in
+        pins.iter().zip(requests::read(link, pins, NODES_PER_READ, |_, entry| entry.owner).await?)
+    {
         match owner == Ok(session.id()) {
             true => own.push(vec![unpin(pin)]),
             false => session.ephemerals().note_gone(pin),

@@ -25,7 +25,7 @@ use tokio::sync::oneshot;
 use crate::context::Context;
 use crate::counters::stripes::{is_stripe, merge_stripes};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::queue::inspect::GROUP;
+use crate::locks::queue::inspect::NODES_PER_READ;
 use crate::op::Deadline;
 use crate::runtime::callback;
 use crate::session::{BatchedLink, Fault, Refusal, Session, time_probe};
@@ -166,7 +166,7 @@ impl Sweep<'_> {
         let paths = &Vec::from_iter(paths.iter().map(String::as_str));
         let read = |_, link: Arc<BatchedLink>, is_repeated| async move {
             // On a retry, read the nodes one by one, in case the response to a group was too long.
-            let group = if is_repeated { 1 } else { GROUP };
+            let group = if is_repeated { 1 } else { NODES_PER_READ };
             requests::read(&link, paths, group, |path, entry| Node::new(path.to_owned(), entry)).await
         };
         let mut nodes = Vec::with_capacity(names.len());

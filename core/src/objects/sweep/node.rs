@@ -11,7 +11,7 @@ use crate::limits::{miss_guard, rate_limiter};
 use crate::once::{self, Control, Record};
 use crate::path::name_of;
 use crate::session::Entry;
-use crate::session::containers::KEPT;
+use crate::session::containers::MARKER_CHILD;
 use crate::shards;
 
 /// The path of a node, its version, and the transaction that created it.
@@ -59,7 +59,7 @@ pub(super) struct ExpiredNode {
 impl ExpiredNode {
     /// Returns whether the node is a directory or has a marker child (`session/link/containers.rs`).
     pub(super) fn may_be_container(&self) -> bool {
-        self.kind == Kind::Directory || self.parts.iter().any(|(path, ..)| name_of(path) == KEPT)
+        self.kind == Kind::Directory || self.parts.iter().any(|(path, ..)| name_of(path) == MARKER_CHILD)
     }
 }
 
@@ -111,7 +111,7 @@ impl Node {
         let is_key = once::is_key(name_of(&self.path));
         let is_part = match (self.content, name_of(&child.path), child.content) {
             _ if child.children > 0 => false,
-            (Expires(Kind::RateLimiter | Kind::WindowCounter, _), KEPT, Empty { .. }) => true,
+            (Expires(Kind::RateLimiter | Kind::WindowCounter, _), MARKER_CHILD, Empty { .. }) => true,
             (Empty { .. }, _, Run(written)) if is_key => {
                 self.content = OnceKey(written);
                 true

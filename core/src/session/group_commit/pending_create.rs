@@ -15,7 +15,7 @@ pub(super) struct CreateProgress {
     given_up: AtomicBool,
     sent: AtomicBool,
     on_sent: Notify,
-    made_levels: AtomicUsize,
+    created_directories: AtomicUsize,
 }
 
 impl CreateProgress {
@@ -32,7 +32,7 @@ impl CreateProgress {
 
     /// Records how many directories were created in the same transaction as the node. Call it before replying to the caller.
     pub(super) fn note_made_levels(&self, levels: usize) {
-        self.made_levels.store(levels, Ordering::Release);
+        self.created_directories.store(levels, Ordering::Release);
     }
 
     fn was_sent(&self) -> bool {
@@ -65,8 +65,8 @@ impl PendingCreate {
 
     /// Returns how many directories were created in the same transaction as the node. If this is not zero, the node is the
     /// first child of its directory.
-    pub(crate) fn made_levels(&self) -> usize {
-        self.progress.made_levels.load(Ordering::Acquire)
+    pub(crate) fn created_directories(&self) -> usize {
+        self.progress.created_directories.load(Ordering::Acquire)
     }
 
     /// Waits until the create has gone out for the first time, or the link has ended.

@@ -5,7 +5,7 @@
 //! (`ContainerManager`, `PrepRequestProcessor`). Clients can see neither the list, nor whether a node is a container. So:
 //!
 //! 1. A *directory* is a node that is empty, was never written and has had children, and so may be a container. When data is
-//!    written to a directory, the client adds the child [`KEPT`], the *marker*, before it reports success. The child keeps the
+//!    written to a directory, the client adds the child [`MARKER_CHILD`], the *marker*, before it reports success. The child keeps the
 //!    leader from deleting the node.
 //! 2. After a client deletes a directory or a marked node, the path may still be on the leader's list. So the client remembers
 //!    the path (`deleted_paths.rs`), and adds the marker if it creates a node with data there. An empty node gets no marker,
@@ -24,7 +24,7 @@ use crate::util::time::BootInstant;
 
 /// The name of the marker child, which keeps the leader from deleting its parent (step 1). It is named like a ledger's dedupe
 /// record, so that deleting a counter deletes the marker too.
-pub(crate) const KEPT: &str = "_zkcoord-00000000000000000000000000000002-0";
+pub(crate) const MARKER_CHILD: &str = "_zkcoord-00000000000000000000000000000002-0";
 
 /// The name of a child that one transaction creates and deletes.
 pub(super) const TRANSIENT_CHILD: &str = "_zkcoord-child";

@@ -29,7 +29,7 @@ pub(crate) fn time_probe(path: &str) -> [Write<'_>; 3] {
 
 /// The time on the leader's clock, as a range: microseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Moment {
+pub(crate) struct LeaderTimeRange {
     pub(crate) earliest: i64,
     pub(crate) latest: i64,
 }
@@ -86,19 +86,19 @@ impl ServerClock {
 
     /// Returns the current time of the leader behind the link with this number. Returns `None` if no write over that link has
     /// been observed within the last minute.
-    pub(crate) fn now_over(&self, link: u64) -> Option<Moment> {
+    pub(crate) fn now_over(&self, link: u64) -> Option<LeaderTimeRange> {
         self.offset.lock().filter(|known| known.link == link).and_then(Offset::now)
     }
 }
 
 impl Offset {
-    fn now(self) -> Option<Moment> {
+    fn now(self) -> Option<LeaderTimeRange> {
         let now = BootInstant::now();
         if self.observed.until(now) > MAX_AGE {
             return None;
         }
         let Offset { low, high, .. } = self.widened(now);
-        Some(Moment { earliest: now.as_micros() + low, latest: now.as_micros() + high })
+        Some(LeaderTimeRange { earliest: now.as_micros() + low, latest: now.as_micros() + high })
     }
 
     /// Returns the range widened by the drift since the observation.
@@ -108,9 +108,9 @@ impl Offset {
     }
 }
 
-impl Moment {
+impl LeaderTimeRange {
     /// An unknown time, represented as the widest possible range.
-    pub(crate) const UNKNOWN: Moment = Moment { earliest: i64::MIN, latest: i64::MAX };
+    pub(crate) const UNKNOWN: LeaderTimeRange = LeaderTimeRange { earliest: i64::MIN, latest: i64::MAX };
 }
 
 #[cfg(test)]
@@ -126,7 +126,7 @@ mod tests {
         let now = BootInstant::now();
         let ago = |micros: i64| BootInstant::from_micros(now.as_micros() - micros);
         let within = |low: i64, high: i64| {
-            let Moment { earliest, latest } = clock.now_over(1).unwrap();
+            let LeaderTimeRange { earliest, latest } = clock.now_over(1).unwrap();
             let passed = BootInstant::now().as_micros() - now.as_micros();
             assert!(earliest >= low && latest <= high + passed, "{earliest}..{latest}, not in {low}..{high}");
         };
@@ -151,7 +151,7 @@ mod tests {
         // The clock of the second leader is 1 ms ahead, so the first leader's range would narrow this one wrongly.
         clock.observe(2, 500_030, ago(30_000), now);
         assert_eq!(clock.now_over(1), None);
-        let Moment { earliest, latest } = clock.now_over(2).unwrap();
+        let LeaderTimeRange { earliest, latest } = clock.now_over(2).unwrap();
         assert!(latest - earliest >= 31_000, "{earliest}..{latest}");
     }
 }

@@ -61,7 +61,7 @@ impl PerClient for Drivers {
         let (tidied, closed) = (known.clone(), known.clone());
         when_idle(context, move || tidied.lock().evict_idle());
         let (supervisor, patience) = (context.supervisor().clone(), context.options().session_timeout / 2);
-        context.first_at_close(async move {
+        context.at_close_before_cleanup(async move {
             let is_connected = supervisor.session_now().is_some_and(|session| session.linked_now().is_some());
             let drivers: Vec<_> = closed.lock().drivers.values().filter(|_| is_connected).cloned().collect();
             let stopped = join_all(drivers.iter().filter_map(|driver| driver.begin_close()));

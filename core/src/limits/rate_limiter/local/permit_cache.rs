@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 
 use crate::limits::rate_limiter::shared::{Limit, Reservations, Slot, SlotStatus, Usage, micros};
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 
 #[derive(Debug, Default)]
 pub(super) struct PermitCache {
@@ -53,7 +53,7 @@ impl PermitCache {
     }
 
     /// Returns the microseconds until a slot begins or ends, or a place must be claimed.
-    pub(super) fn next_change(&self, now: Moment) -> Option<i64> {
+    pub(super) fn next_change(&self, now: LeaderTimeRange) -> Option<i64> {
         let change = |slot: &Slot| match slot.from.saturating_sub(now.earliest) {
             wait @ 1.. => wait,
             _ => slot.until.saturating_sub(now.latest).saturating_add(1),
@@ -69,7 +69,7 @@ impl PermitCache {
 
     /// Takes `permits` from the cache, all or none, if their slots have certainly begun. The leader's time is known only as an
     /// interval, so the use is recorded at its upper bound, `now.latest`.
-    pub(super) fn take(&mut self, permits: u64, now: Moment) -> bool {
+    pub(super) fn take(&mut self, permits: u64, now: LeaderTimeRange) -> bool {
         let due = self.slots.iter().take_while(|slot| slot.from <= now.earliest && slot.due().is_none());
         if due.map(|slot| slot.permits).sum::<u64>() < permits {
             return false;
@@ -93,7 +93,7 @@ impl PermitCache {
     }
 
     /// Removes the permits whose slots may be over, and returns their number.
-    pub(super) fn expire(&mut self, now: Moment) -> u64 {
+    pub(super) fn expire(&mut self, now: LeaderTimeRange) -> u64 {
         // Avoid rebuilding the queue in the common case that nothing has expired.
         if self.slots.iter().all(|slot| slot.until >= now.latest) {
             return 0;
@@ -143,7 +143,7 @@ impl PermitCache {
 
     /// Removes and returns the places in the queue that must now be exchanged for slots. If any place is due, the places that are
     /// due soon are included, so that one write claims them all.
-    pub(super) fn take_claims(&mut self, now: Moment, limit: &Limit) -> Vec<Slot> {
+    pub(super) fn take_claims(&mut self, now: LeaderTimeRange, limit: &Limit) -> Vec<Slot> {
         let is_due_at = |slot: &Slot, moment| slot.due().is_some_and(|due| due <= moment);
         if !self.slots.iter().any(|slot| is_due_at(slot, now.latest)) {
             return Vec::new();
@@ -177,7 +177,7 @@ impl PermitCache {
 
     /// Removes the `permits` that were just taken from the record of used permits, so that they belong to a `PermitReservation`
     /// and `refund` cannot return them. Returns their slots as the node will count them after their use is reported.
-    pub(super) fn detach(&mut self, permits: u64, now: Moment, limit: &Limit) -> Vec<Slot> {
+    pub(super) fn detach(&mut self, permits: u64, now: LeaderTimeRange, limit: &Limit) -> Vec<Slot> {
         let counted = now.latest.saturating_add(micros(limit.slot_length()));
         let taken = self.take_used(permits);
         let detach = |Usage { slot, .. }| {
@@ -255,7 +255,7 @@ impl PermitCache {
     }
 
     /// Returns how many permits may certainly be used now.
-    pub(super) fn usable(&self, now: Moment) -> u64 {
+    pub(super) fn usable(&self, now: LeaderTimeRange) -> u64 {
         let usable = self.slots.iter().filter(|slot| slot.from <= now.earliest && slot.until >= now.latest);
         usable.filter(|slot| slot.due().is_none()).map(|slot| slot.permits).sum()
     }
@@ -314,8 +314,8 @@ mod tests {
         permit_cache
     }
 
-    fn at(earliest: i64, latest: i64) -> Moment {
-        Moment { earliest, latest }
+    fn at(earliest: i64, latest: i64) -> LeaderTimeRange {
+        LeaderTimeRange { earliest, latest }
     }
 
     #[test]

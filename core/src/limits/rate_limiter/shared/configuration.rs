@@ -17,7 +17,7 @@ use std::time::Duration;
 
 use super::limit::{Limit, LimitChange, Parts};
 use crate::error::Result;
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 use crate::util::time::BootInstant;
 
 /// The time for which a client may use its permits without reading the node again.
@@ -44,11 +44,11 @@ pub(crate) struct Epoch(pub(super) i64);
 
 impl Epoch {
     /// Returns the first epoch of a node. Its count of resets is arbitrary, so that it differs from that of a deleted node.
-    fn first(now: Moment) -> Epoch {
+    fn first(now: LeaderTimeRange) -> Epoch {
         Epoch(now.latest.rem_euclid(1000))
     }
 
-    fn after_change(self, now: Moment) -> Epoch {
+    fn after_change(self, now: LeaderTimeRange) -> Epoch {
         let millis = (now.latest / 1000).max(self.0 / 1000 + 1);
         Epoch(millis.saturating_mul(1000).saturating_add(self.resets()))
     }
@@ -99,13 +99,18 @@ pub(crate) struct Configuration {
 }
 
 impl Configuration {
-    fn new(limit: Limit, now: Moment) -> Configuration {
+    fn new(limit: Limit, now: LeaderTimeRange) -> Configuration {
         let epoch = Epoch::first(now);
         Configuration { in_force: limit, is_updated: false, named: None, offered: limit, made: 0, epoch }
     }
 
     /// Returns the configuration after the offer of a client that was made at `made`.
-    pub(super) fn after_offer(before: Option<Self>, limit: Limit, made: i64, now: Moment) -> Configuration {
+    pub(super) fn after_offer(
+        before: Option<Self>,
+        limit: Limit,
+        made: i64,
+        now: LeaderTimeRange,
+    ) -> Configuration {
         let before = before.unwrap_or_else(|| Configuration::new(limit, now));
         let offered = if made > before.made || before.named.is_some() { limit } else { before.offered };
         let in_force = match before.named {
@@ -132,7 +137,7 @@ impl Configuration {
         before: Option<Self>,
         change: LimitChange,
         placeholder: Limit,
-        now: Moment,
+        now: LeaderTimeRange,
     ) -> Result<Option<Configuration>> {
         let unoffered = || Configuration { named: Some(Parts::NONE), ..Configuration::new(placeholder, now) };
         let before = before.unwrap_or_else(unoffered);
@@ -145,7 +150,7 @@ impl Configuration {
         Ok(Some(Configuration { is_updated: true, named, ..changed }))
     }
 
-    fn with_limit(self, in_force: Limit, now: Moment) -> Configuration {
+    fn with_limit(self, in_force: Limit, now: LeaderTimeRange) -> Configuration {
         let is_same = in_force.is_same(&self.in_force);
         Configuration {
             in_force,

@@ -25,7 +25,7 @@ use super::window::{FILLS_ANY_WINDOW, Run, Window};
 use crate::error::{Result, shown};
 use crate::format::{Format, Spelling};
 use crate::ledger::Model;
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 use crate::util::time::{BootInstant, Instant};
 
 /// The node's format. Two releases wrote different layouts as version 1, and [`upgrade_layout`] converts the earlier one. This
@@ -93,7 +93,7 @@ impl Model for LimiterNode {
         &self,
         reservations: &mut Reservations,
         request: &Request,
-        now: Moment,
+        now: LeaderTimeRange,
     ) -> Result<(RequestOutcome, bool)> {
         reservations.apply(request, now, Instant::now(), BootInstant::now())
     }

@@ -6,7 +6,7 @@ use super::configuration::Offer;
 use super::limit::LimitChange;
 use super::reservations::Reservations;
 use super::slot::{Slot, Usage};
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 use crate::util::time::Instant;
 
 /// The time for which a caller is ready to wait for permits.
@@ -21,7 +21,7 @@ pub(crate) enum WaitLimit {
 impl WaitLimit {
     /// Returns whether the caller will have stopped waiting before `moment`. `now` and `instant` are the current time on the
     /// leader's clock and on this machine's.
-    pub(crate) fn is_over_at(self, moment: i64, now: Moment, instant: Instant) -> bool {
+    pub(crate) fn is_over_at(self, moment: i64, now: LeaderTimeRange, instant: Instant) -> bool {
         match self {
             WaitLimit::Endless => false,
             WaitLimit::None => moment > now.latest,

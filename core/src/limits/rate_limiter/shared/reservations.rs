@@ -11,7 +11,7 @@ use super::request::{Command, Request, RequestOutcome, micros};
 use super::slot::{Slot, SlotStatus, Usage};
 use super::window::{FILLS_ANY_WINDOW, Window};
 use crate::error::Result;
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 use crate::util::time::{BootInstant, Instant};
 
 /// A client whose callers acquire in a loop reserves at least this many microseconds' worth of permits per write. The node is
@@ -79,7 +79,7 @@ impl Reservations {
     }
 
     /// Returns how many permits are reserved for later than `now`.
-    fn reserved_for_later(&self, now: Moment) -> u64 {
+    fn reserved_for_later(&self, now: LeaderTimeRange) -> u64 {
         let slot = self.limit().map_or(0, |limit| micros(limit.slot_length()) * 2);
         self.windows.first().map_or(0, |window| window.reserved_after(now.latest.saturating_add(slot)))
     }
@@ -92,7 +92,7 @@ impl Reservations {
     pub(crate) fn apply(
         &mut self,
         request: &Request,
-        now: Moment,
+        now: LeaderTimeRange,
         instant: Instant,
         boot: BootInstant,
     ) -> Result<(RequestOutcome, bool)> {
@@ -144,7 +144,7 @@ impl Reservations {
 
     /// Shifts all moments back if the leader's clock has gone back, as after an election. Otherwise every caller would wait for
     /// the difference. Returns whether it did.
-    fn handle_clock_setback(&mut self, now: Moment) -> bool {
+    fn handle_clock_setback(&mut self, now: LeaderTimeRange) -> bool {
         let back = self.written.saturating_sub(now.latest);
         if back <= 0 {
             return false;
@@ -181,11 +181,11 @@ impl Reservations {
     }
 
     /// Records the limit that a client offers. Returns whether it replaced a different stored offer.
-    fn offer(&mut self, offer: &Offer, now: Moment, boot: BootInstant) -> bool {
+    fn offer(&mut self, offer: &Offer, now: LeaderTimeRange, boot: BootInstant) -> bool {
         self.offer_at(offer.limit, now.earliest.saturating_sub(micros(offer.made.until(boot))).max(0), now)
     }
 
-    fn offer_at(&mut self, limit: Limit, made: i64, now: Moment) -> bool {
+    fn offer_at(&mut self, limit: Limit, made: i64, now: LeaderTimeRange) -> bool {
         let offered = |node: &Self| node.configuration.map(|known| (known.offered, known.named));
         let before = offered(self);
         self.configure(Some(Configuration::after_offer(self.configuration, limit, made, now)), now);
@@ -194,7 +194,7 @@ impl Reservations {
 
     /// Sets the configuration. If the limit in force changes, the used permits are carried over to the new windows, and the queue
     /// is cleared.
-    fn configure(&mut self, configuration: Option<Configuration>, now: Moment) {
+    fn configure(&mut self, configuration: Option<Configuration>, now: LeaderTimeRange) {
         let before = self.limit();
         self.configuration = configuration;
         if before.zip(self.limit()).is_some_and(|(before, limit)| before.is_same(&limit)) {
@@ -219,7 +219,7 @@ impl Reservations {
     }
 
     /// Counts permits as used now, even beyond the limit. `fallback` is the limit for a node that has expired since the reservation.
-    fn charge(&mut self, permits: u64, fallback: Limit, now: Moment) {
+    fn charge(&mut self, permits: u64, fallback: Limit, now: LeaderTimeRange) {
         if !self.has_limit() {
             self.offer_at(fallback, 0, now);
         }
@@ -244,7 +244,7 @@ impl Reservations {
     }
 
     /// Applies a client's report. Returns whether that changes anything.
-    pub(crate) fn apply_usages(&mut self, usages: &[Usage], now: Moment) -> bool {
+    pub(crate) fn apply_usages(&mut self, usages: &[Usage], now: LeaderTimeRange) -> bool {
         let (epoch, room_from) = (self.epoch(), self.room_from(1));
         let (mut changed, mut unused) = (false, 0);
         for Usage { slot, until } in usages.iter().filter(|usage| usage.slot.is_counted_in(epoch)) {
@@ -277,7 +277,7 @@ impl Reservations {
         &mut self,
         limit: &Limit,
         request: &Request,
-        now: Moment,
+        now: LeaderTimeRange,
         instant: Instant,
     ) -> (Vec<Slot>, Vec<u64>) {
         let (mut slots, mut refused) = (Vec::new(), Vec::new());
@@ -331,7 +331,7 @@ impl Reservations {
     }
 
     /// Appends permits to the queue. Returns their slot, or only a place if that is too far ahead.
-    fn enqueue(&mut self, limit: &Limit, permits: u64, from: i64, now: Moment, length: i64) -> Slot {
+    fn enqueue(&mut self, limit: &Limit, permits: u64, from: i64, now: LeaderTimeRange, length: i64) -> Slot {
         if self.paced_from.is_some() || from > now.latest {
             self.paced_from = Some(from.saturating_add(limit.pace(permits)));
         }
@@ -343,7 +343,14 @@ impl Reservations {
         Slot { from, start: from, until, permits, status, epoch: self.epoch() }
     }
 
-    fn reserve_slot(&mut self, limit: &Limit, permits: u64, mut from: i64, now: Moment, length: i64) -> Slot {
+    fn reserve_slot(
+        &mut self,
+        limit: &Limit,
+        permits: u64,
+        mut from: i64,
+        now: LeaderTimeRange,
+        length: i64,
+    ) -> Slot {
         if from > now.latest && limit.permits_per_slot() > 1 {
             // Round the start up, so that permits that are a few milliseconds apart share a slot.
             let grain = limit.pace(limit.permits_per_slot()).max(1);

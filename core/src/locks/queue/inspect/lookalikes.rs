@@ -6,7 +6,7 @@
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use super::{GROUP, MAX_IN_FLIGHT};
+use super::{MAX_IN_FLIGHT, NODES_PER_READ};
 use crate::locks::queue::node_name::ContenderName;
 use crate::session::{Fault, Link, Refusal};
 
@@ -22,8 +22,9 @@ pub(crate) async fn without_lookalikes(
     mut names: Vec<String>,
 ) -> Result<Vec<String>, Fault> {
     let doubtful: Vec<_> = names.extract_if(.., |name| has_unknown_naming(name)).collect();
-    let reads: Vec<_> = doubtful.chunks(GROUP).map(|names| contenders(link, directory, names)).collect();
-    names.extend(stream::iter(reads).buffered(MAX_IN_FLIGHT / GROUP).try_concat().await?);
+    let reads: Vec<_> =
+        doubtful.chunks(NODES_PER_READ).map(|names| contenders(link, directory, names)).collect();
+    names.extend(stream::iter(reads).buffered(MAX_IN_FLIGHT / NODES_PER_READ).try_concat().await?);
     Ok(names)
 }
 

@@ -101,7 +101,7 @@ pub(crate) const MAX_IN_FLIGHT: usize = 512;
 
 /// The number of nodes that one request reads if there are many. Their data, of at most 1 MiB each by default, must fit in an
 /// answer that our transport takes (16 MiB).
-pub(crate) const GROUP: usize = 15;
+pub(crate) const NODES_PER_READ: usize = 15;
 
 /// A listing with this many names is parsed on another thread, so that it does not delay heartbeats.
 const LONG_QUEUE_LEN: usize = 1_000;
@@ -144,7 +144,7 @@ async fn read_all(
 ) -> Result<Vec<(String, Queue)>> {
     let send = |Attempt { link, is_repeated, .. }| async move {
         // On a retry, read the nodes one by one, in case the response to a group was too long.
-        let group = if is_repeated { 1 } else { GROUP };
+        let group = if is_repeated { 1 } else { NODES_PER_READ };
         let read = async {
             let mut names = match depth {
                 Depth::Queue => vec![name_of(path.as_str()).to_owned()],

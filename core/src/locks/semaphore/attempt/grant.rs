@@ -53,7 +53,7 @@ impl PermitAttempt {
         // Renew the lease first if it has run out. The gate can be held without a valid lease, but permits must not be granted
         // without one.
         let Ok(()) = gate.session().confirm().await else { return Ok(RoundOutcome::GateLost) };
-        let Ok(link) = gate.session().settled_link().await else { return Ok(RoundOutcome::GateLost) };
+        let Ok(link) = gate.session().caught_up_link().await else { return Ok(RoundOutcome::GateLost) };
         match self.count_and_take(&gate, &link).await {
             Ok(round) => Ok(round),
             Err(Failure::Fatal(error)) => Err(error),
@@ -106,7 +106,7 @@ impl PermitAttempt {
     /// them. The result is consumed, so a second call returns `None`. The inner `None` means that the `leases` directory is
     /// missing.
     fn take_read_ahead_count(&mut self, gate: &HeldNode) -> Option<(StoredTotal, Option<usize>)> {
-        if std::mem::take(&mut self.gate_attempt.made_levels) >= GATE_LEVELS.into() {
+        if std::mem::take(&mut self.gate_attempt.created_directories) >= GATE_LEVELS.into() {
             return Some((StoredTotal::Nothing { version: 0 }, None));
         }
         let (entry, leases) = self.gate_attempt.read_ahead.as_mut()?.take(name_of(gate.node()))?;

@@ -5,7 +5,7 @@
 //! 2. Delete the permits that this client has lost. List `<path>/leases` and watch it, and read the number of permits
 //!    (`count.rs`). Every child is a permit that is held. No sync is needed: this link's server has shown the gate to be free,
 //!    and earlier callers created their permits before they left the gate. A new link begins with a quorum sync
-//!    (`Session::settled_link`). If the gate was free, step 1 may already have shown enough free permits: it has read both nodes
+//!    (`Session::caught_up_link`). If the gate was free, step 1 may already have shown enough free permits: it has read both nodes
 //!    (`queue/read_ahead.rs`), or has created the semaphore.
 //! 3. If enough are free, create as many nodes `<path>/leases/_c_<uuid>-lease-` as wanted in one `multi`, which also checks that
 //!    the gate's node still exists, and stores the number of permits if there is none. The server does all or nothing. If the next
@@ -38,7 +38,7 @@ use crate::locks::guard::Guard;
 use crate::locks::queue::node_name::{Kind, Scheme};
 use crate::locks::queue::{LockAttempt, ReadAhead, is_connected};
 use crate::locks::wait_reason::WaitReason;
-use crate::op::{CallOptions, OneAcquire, Retry};
+use crate::op::{AcquireCall, CallOptions, Retry};
 use crate::path::ZnodePath;
 use crate::session::{Search, TrackedNode, Watch};
 use grant::RoundOutcome;
@@ -256,7 +256,7 @@ impl PermitAttempt {
     }
 
     /// Acquires the gate, or fails once more than `max_waiters` callers ahead are known to be waiting for permits.
-    async fn acquire_gate_within_max_waiters(&mut self, options: &OneAcquire) -> Result<Option<Guard>> {
+    async fn acquire_gate_within_max_waiters(&mut self, options: &AcquireCall) -> Result<Option<Guard>> {
         let (behind, blocker) = (self.gate_observer(), self.gate_attempt.blocker().clone());
         tokio::select! {
             biased;

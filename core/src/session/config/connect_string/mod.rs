@@ -111,7 +111,7 @@ impl ConnectString {
         let servers = servers.collect::<Result<_>>()?;
         let chroot =
             chroot.map(|path| path.strip_suffix('/').filter(|path| !path.ends_with('/')).unwrap_or(path));
-        let parse = |path| ZnodePath::parse_made_of("hosts (chroot)", &without_credentials(path), path);
+        let parse = |path| ZnodePath::parse_derived("hosts (chroot)", &without_credentials(path), path);
         Ok(ConnectString { servers, tls: any_encrypted, chroot: chroot.map(parse).transpose()? })
     }
 

@@ -10,7 +10,7 @@ use crate::limits::rate_limiter::local::permit_cache::PermitCache;
 use crate::limits::rate_limiter::shared::{
     Command, MAX_STATE_AGE_TO_GRANT, Request, Reservations, Usage, micros,
 };
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 use crate::util::time::Instant;
 
 impl Scheduler {
@@ -64,7 +64,7 @@ impl Scheduler {
 
     /// Drops the cached permits and the node's state if the leader's clock has gone back, as after an election. The permits would
     /// otherwise become usable too late.
-    pub(super) fn handle_clock_setback(&mut self, leader: Moment, instant: Instant) {
+    pub(super) fn handle_clock_setback(&mut self, leader: LeaderTimeRange, instant: Instant) {
         if let Some((before, at)) = self.clock {
             let passed = instant.saturating_duration_since(at);
             // Allow for a drift of 0.1 % between the two clocks.
@@ -187,7 +187,7 @@ impl Scheduler {
 
     /// Returns whether the next cached slot lies in the future. Then no permit is free now, because slots are assigned in time
     /// order.
-    pub(super) fn is_next_slot_in_future(&self, now: Moment) -> bool {
+    pub(super) fn is_next_slot_in_future(&self, now: LeaderTimeRange) -> bool {
         let soon = now.latest.saturating_add(micros(self.limit.slot_length()));
         self.permit_cache.next().is_some_and(|next| next > soon)
     }

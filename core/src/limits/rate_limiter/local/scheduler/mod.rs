@@ -24,7 +24,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::limits::rate_limiter::shared::{
     LONGEST_SLOT, Limit, MAX_PERMITS, Offer, Request, RequestOutcome, Reservations, Slot, WaitLimit, micros,
 };
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 use crate::util::time::{BootInstant, Instant};
 
 pub(super) use idle::IdleState;
@@ -50,7 +50,7 @@ struct Waiter {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Now {
     pub(super) instant: Instant,
-    pub(super) leader: Option<Moment>,
+    pub(super) leader: Option<LeaderTimeRange>,
 }
 
 /// The next actions of the driver.
@@ -100,7 +100,7 @@ pub(super) struct Scheduler {
     /// `true` once the client is closing. All cached permits are then returned to the node.
     is_closing: bool,
     /// The leader's time when it was read last.
-    clock: Option<(Moment, Instant)>,
+    clock: Option<(LeaderTimeRange, Instant)>,
     /// The client's count of server rollbacks at the last call.
     rollbacks: Option<u64>,
 }
@@ -259,7 +259,7 @@ impl Scheduler {
 
     /// Returns how long the driver may sleep. With waiters, that is until a slot begins or ends, or a place must be claimed.
     /// Without waiters, it is until the last cached permit expires.
-    fn next_change(&self, now: Moment) -> Option<Duration> {
+    fn next_change(&self, now: LeaderTimeRange) -> Option<Duration> {
         let wait = match self.waiters.is_empty() {
             true => self.permit_cache.end()?.saturating_sub(now.latest).saturating_add(1),
             false => self.permit_cache.next_change(now)?,
@@ -315,7 +315,7 @@ impl Scheduler {
         self.waiters.drain(..).map(|waiter| (waiter.caller, Verdict::Failed(error.clone()))).collect()
     }
 
-    fn expire(&mut self, now: Moment, instant: Instant) {
+    fn expire(&mut self, now: LeaderTimeRange, instant: Instant) {
         let lost = self.permit_cache.expire(now);
         if lost > 0 {
             // Permits expired unused, perhaps because this machine is slow, so ask for longer slots from now on. That costs
@@ -326,7 +326,12 @@ impl Scheduler {
         }
     }
 
-    fn grant_usable(&mut self, now: Moment, instant: Instant, verdicts: &mut Vec<(Caller, Verdict)>) {
+    fn grant_usable(
+        &mut self,
+        now: LeaderTimeRange,
+        instant: Instant,
+        verdicts: &mut Vec<(Caller, Verdict)>,
+    ) {
         while self.waiters.front().is_some_and(|first| self.permit_cache.take(first.permits, now))
             && let Some(waiter) = self.waiters.pop_front()
         {

@@ -3,7 +3,7 @@
 use super::Scheduler;
 use crate::limits::rate_limiter::local::caller::{Caller, Grant, Verdict};
 use crate::limits::rate_limiter::shared::{Command, Request, Slot, Usage};
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 
 impl Scheduler {
     /// Returns the verdict for a caller whose `permits` were just taken from the cache.
@@ -11,7 +11,7 @@ impl Scheduler {
         &mut self,
         caller: &Caller,
         permits: u64,
-        now: Moment,
+        now: LeaderTimeRange,
     ) -> Verdict {
         if !caller.reserves() {
             return Verdict::Granted;

@@ -40,7 +40,7 @@ impl Simulation {
 
     fn now(&self) -> Now {
         let passed = Duration::from_micros((self.now - START) as u64);
-        let leader = Moment { earliest: self.now, latest: self.now };
+        let leader = LeaderTimeRange { earliest: self.now, latest: self.now };
         Now { instant: self.began + passed, leader: Some(leader) }
     }
 

@@ -18,14 +18,19 @@ use crate::limits::rate_limiter::shared::configuration::LIMIT_CHANGE_GRACE;
 use crate::limits::rate_limiter::shared::limit::Limit;
 use crate::limits::rate_limiter::shared::request::micros;
 use crate::limits::rate_limiter::shared::window::FILLS_ANY_WINDOW;
-use crate::session::Moment;
+use crate::session::LeaderTimeRange;
 
 impl Reservations {
     /// Pauses the limiter for `duration` from `now`. `fallback` is the limit for a node that has none.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if there is no limit, or its window cannot hold the pause.
-    pub(super) fn pause(&mut self, duration: Duration, fallback: Option<Limit>, now: Moment) -> Result<()> {
+    pub(super) fn pause(
+        &mut self,
+        duration: Duration,
+        fallback: Option<Limit>,
+        now: LeaderTimeRange,
+    ) -> Result<()> {
         if !self.has_limit() {
             self.offer_at(fallback.ok_or_else(no_limit)?, 0, now);
         }

@@ -22,8 +22,8 @@ pub(super) fn limit(permits: u64, per_ms: u64, burst: u64) -> Limit {
     if burst == permits { limit } else { limit.with_burst(burst).unwrap() }
 }
 
-pub(super) fn at(moment: i64) -> Moment {
-    Moment { earliest: moment, latest: moment }
+pub(super) fn at(moment: i64) -> LeaderTimeRange {
+    LeaderTimeRange { earliest: moment, latest: moment }
 }
 
 pub(super) fn offer(limit: Limit) -> Offer {
@@ -44,7 +44,7 @@ impl Node {
         Node { limit, reservations }
     }
 
-    fn reserve(&mut self, request: &Request, now: Moment) -> (Vec<Slot>, Vec<u64>) {
+    fn reserve(&mut self, request: &Request, now: LeaderTimeRange) -> (Vec<Slot>, Vec<u64>) {
         self.reservations.reserve(&self.limit, request, now, *NOW)
     }
 }
@@ -265,7 +265,8 @@ fn use_permits(rng: &mut fastrand::Rng, limit: &Limit) -> Vec<i64> {
     for _ in 0..200 {
         moment += rng.i64(0..=limit.per / limit.permits as i64 * 3);
         let uncertainty = rng.i64(0..20_000);
-        let now = Moment { earliest: moment - rng.i64(0..=uncertainty), latest: moment + uncertainty };
+        let now =
+            LeaderTimeRange { earliest: moment - rng.i64(0..=uncertainty), latest: moment + uncertainty };
         let demands: Vec<_> = (0..rng.usize(0..5)).map(|_| rng.u64(1..=limit.burst)).collect();
         let mut asked = request(&demands, rng.i64(1..50_000));
         asked.offer = offer(*limit);
