@@ -189,7 +189,7 @@ impl AcquireCall {
         }
     }
 
-    /// Reports the position in the queue, if it has changed.
+    /// Reports the position in the queue to `on_position`, and to `on_queued` if it has changed.
     pub(crate) fn report(&self, position: usize) {
         self.options.on_position.iter().for_each(|listener| listener(position));
         if let Some(callback) = self.options.on_queued.clone()

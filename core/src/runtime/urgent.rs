@@ -21,6 +21,7 @@ const MAX_THREADS: usize = 32;
 const IDLE_LIMIT: Duration = Duration::from_secs(5);
 
 struct Pool {
+    /// The process that created the pool. A child of fork() creates its own.
     process: Process,
     state: Monitor<State>,
 }

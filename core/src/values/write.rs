@@ -41,7 +41,8 @@ pub(super) async fn run(call: &Call, condition: Condition, data: &[u8]) -> Resul
         let link = call.link().await?;
         let write = match version {
             None => Write::Create { path, data, mode: NodeMode::Persistent },
-            // Omit a version of -1, which a node reaches after 2^32 - 1 writes, and which the server reads as "any".
+            // Treat a write at version -1 as unconditional, so that it is not resent after a lost response. A node reaches that
+            // version after 2^32 - 1 writes, and the server reads it as "any".
             Some(_) => Write::Set { path, data, version: version.filter(|it| !is_contended && *it != -1) },
         };
         let fault = match call.write(&link, &before, &write).await {

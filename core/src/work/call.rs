@@ -84,7 +84,7 @@ impl Call {
         self.hold.peek_loss()
     }
 
-    fn is_stopped(&self) -> bool {
+    fn should_stop(&self) -> bool {
         self.loss().is_some() || *self.control.is_leaving.borrow()
     }
 
@@ -97,7 +97,7 @@ impl Call {
             WorkOutcome::Returned | WorkOutcome::Aborted => false,
         };
         Circumstances {
-            was_stopped: self.is_stopped(),
+            was_stopped: self.should_stop(),
             was_overdue: loss == Some(Loss::HeldTooLong),
             // Count a lapse too, because the outage may have hit the function's other connections even if its lock has survived.
             may_be_outage: matches!(loss, Some(Loss::LeaseEnded | Loss::SessionGone))
@@ -179,7 +179,7 @@ impl Work {
         let active = call.control.active.subscribe();
         match Function::new(Kind::Work, &call.hold, owner, true).register(&call.context) {
             Ok(registration)
-                if !call.is_stopped() && call.context.shared::<Running>().check_open().is_ok() =>
+                if !call.should_stop() && call.context.shared::<Running>().check_open().is_ok() =>
             {
                 call.turn.iter().for_each(|turn| turn.accept());
                 call.hold.attach(Box::new(call.hold.held_node().open_block(owner, &[])));

@@ -28,7 +28,7 @@ pub(super) enum Verdict {
 /// What was known when a load began.
 #[derive(Debug)]
 pub(super) struct Load {
-    /// The version of the key's node that was read with the lock. `None` if no server could be reached.
+    /// The version of the key's node, as read while holding its lock. `None` if no server could be reached.
     pub(super) version: Option<NodeVersion>,
     pub(super) record: Record,
     /// When the load began, by the leader's clock.

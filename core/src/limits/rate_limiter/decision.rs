@@ -7,8 +7,8 @@ use super::shared::Limit;
 /// The shortest time after which a refused caller is told to try again.
 pub(super) const MIN_RETRY: Duration = Duration::from_millis(1);
 
-/// The time after which a refused caller is told to try again if nothing is known.
-const UNKNOWN_RETRY: Duration = Duration::from_secs(1);
+/// The longest `retry_after` of a refusal that was decided without a server.
+const MAX_FALLBACK_RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// The answer of [`RateLimiter::check`](crate::RateLimiter::check) and [`RateLimiter::peek`](crate::RateLimiter::peek), with what
 /// HTTP servers put into the headers `Retry-After`, `RateLimit-Limit`, `RateLimit-Remaining` and `RateLimit-Reset`. These are whole
@@ -47,7 +47,7 @@ pub struct Decision {
 impl Decision {
     /// Returns a decision based only on `limit`, for use when the state of the node is unknown.
     pub(super) fn unknown(allowed: bool, limit: &Limit) -> Decision {
-        let retry_after = if allowed { Duration::ZERO } else { limit.per().min(UNKNOWN_RETRY) };
+        let retry_after = if allowed { Duration::ZERO } else { limit.per().min(MAX_FALLBACK_RETRY_AFTER) };
         Decision {
             allowed,
             limit: limit.permits,

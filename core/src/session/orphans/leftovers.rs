@@ -25,7 +25,7 @@ use crate::session::link::KnownNode;
 use crate::session::{Fault, Link, Session, TrackedNode};
 use crate::util::hash::FastMap;
 
-/// The pause between two passes over the nodes that may not be deleted yet.
+/// The pause between checks of whether the remaining nodes can now be deleted.
 const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The number of nodes that are deleted at the same time, so that heartbeats do not wait behind thousands.

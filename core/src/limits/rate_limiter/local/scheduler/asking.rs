@@ -85,7 +85,7 @@ impl Scheduler {
     /// Discards the reserved permits that no waiter needs any more. Returns whether to send a request just to give unused permits
     /// back.
     fn return_surplus(&mut self, now: Now) -> bool {
-        // Fall back to the last known time of the leader, so that callers that give up during an outage are handled too.
+        // In an outage, use the leader's last known time, so that permits reserved for callers that gave up are still discarded.
         let leader = now.leader.or(self.clock.map(|(leader, _)| leader));
         let far = leader.map_or(i64::MAX, |leader| leader.latest.saturating_add(micros(KEEP_SURPLUS_WITHIN)));
         match self.is_closing {
