@@ -44,15 +44,14 @@ proxied('a function keeps its node until it sees the loss itself', async ({ clie
   })
 })
 
-proxied('an owner that has seen a loss acquires its other mutexes again', async ({ client, proxy }) => {
+proxied('an owner that has seen a loss waits for guards that it may have passed on', async ({ client, proxy }) => {
   const own = await client(SHORT_SESSION)
   await asOwner(async () => {
     const [a, b] = [await own.mutex('/a').acquire(), await own.mutex('/b').acquire()]
     await lapse(own, proxy, () => assert.equal(a.isHeld, false))
     assert.equal(b.isHeld, true)
-    await using again = await own.mutex('/b').acquire({ timeout: TIMEOUT })
-    assert(again.token > b.token)
-    assert.equal(b.isHeld, false)
+    await assert.rejects(own.mutex('/b').acquire({ timeout: 300 }), { code: 'TIMEOUT' })
+    b.check()
   })
 })
 

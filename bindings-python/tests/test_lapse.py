@@ -120,26 +120,30 @@ def test_a_reentrant_lock_that_is_entered_in_a_lapse_keeps_its_outer_guard(proxi
 
 
 @pytest.mark.parametrize("options", [{}, {"handoff": 5}], ids=["plain", "handoff"])
-def test_a_thread_that_has_seen_a_loss_acquires_its_other_mutexes_again(proxied, holder, options):
-    locks = [holder.mutex("/a"), holder.mutex("/b", **options), holder.multi_mutex(["/c", "/d"])]
-    old = [lock.acquire(timeout=TIMEOUT) for lock in locks]
+def test_a_thread_that_has_seen_a_loss_waits_for_guards_that_it_may_have_passed_on(proxied, holder, options):
+    locks = [holder.mutex("/b", **options), holder.multi_mutex(["/c", "/d"])]
+    lost, *working = [lock.acquire(timeout=TIMEOUT) for lock in (holder.mutex("/a"), *locks)]
     with lapse(proxied, holder):
-        assert not all(guard.is_held for guard in old)
-    for lock, guard in zip(locks, old, strict=True):
-        with lock.acquire(timeout=TIMEOUT) as new:
-            assert new.token > guard.token
-            assert not guard.is_held
+        assert not lost.is_held
+    for lock, guard in zip(locks, working, strict=True):
+        with pytest.raises(zkcoord.AcquireTimeout):
+            lock.acquire(timeout=0.3)
+        guard.check()
+        guard.release()
+        lock.acquire(timeout=TIMEOUT).release()
 
 
-def test_a_task_that_has_seen_a_loss_acquires_its_other_mutexes_again(proxied):
+def test_a_task_that_has_seen_a_loss_waits_for_guards_that_it_may_have_passed_on(proxied):
     async def main():
         async with aio.connect(proxied.hosts, session_timeout=SHORT_SESSION_TIMEOUT) as client:
             a, b = [await client.mutex(path).acquire() for path in ("/a", "/b")]
             proxied.proxy.hold_replies()
             assert await a.lost.wait(TIMEOUT)
             proxied.proxy.hold_replies(False)
-            async with client.mutex("/b").acquire(timeout=TIMEOUT):
-                assert not b.is_held
+            async with client.mutex("/a").acquire(timeout=TIMEOUT):
+                with pytest.raises(zkcoord.AcquireTimeout):
+                    await client.mutex("/b").acquire(timeout=0.3)
+                b.check()
 
     asyncio.run(main())
 

@@ -1,4 +1,4 @@
-//! Records which nodes were held when the session's lease lapsed, and which threads and tasks have observed a loss since.
+//! Records which nodes were held when the session's lease lapsed, and when the program last observed a loss.
 //!
 //! `locks/held/lapse.rs` has the rules that use this. Nothing is recorded before the first lapse.
 
@@ -19,8 +19,6 @@ pub(super) struct Lapses(Mutex<LapseRecord>);
 struct LapseRecord {
     /// The nodes that were held during a lapse, by their paths.
     nodes: BTreeMap<Arc<str>, Weak<dyn TrackedNode>>,
-    /// The threads and tasks that acquired those nodes, each with the time at which it last saw a loss.
-    requesters: BTreeMap<u64, Option<Instant>>,
     /// The last time at which any code saw a loss.
     last_loss_seen: Option<Instant>,
 }
@@ -34,13 +32,11 @@ impl Session {
         if self.is_gone() || !self.lease_keeper.has_leased_nodes() || !self.lease.begin_lapse() {
             return;
         }
-        let (before, leased) = (std::mem::take(&mut record.requesters), self.lease_keeper.leased());
+        let leased = self.lease_keeper.leased();
         record.nodes.retain(|_, tracked| tracked.strong_count() > 0);
         for tracked in &leased {
             record.nodes.insert(tracked.node().clone(), Arc::downgrade(tracked));
-            record.requesters.extend(
-                tracked.note_lapse().map(|requester| (requester, before.get(&requester).copied().flatten())),
-            );
+            tracked.note_lapse();
         }
         drop(record);
         tracing::warn!(
@@ -50,22 +46,15 @@ impl Session {
         );
     }
 
-    /// Records that code with these owner ids has seen a loss that a lapse has caused.
-    pub(crate) fn note_loss_seen(&self, owners: &[u64]) {
-        let (mut record, now) = (self.lapses.0.lock(), Some(Instant::now()));
-        record.last_loss_seen = now;
-        for owner in owners {
-            record.requesters.entry(*owner).and_modify(|last_loss_seen| *last_loss_seen = now);
-        }
+    /// Records that the program has seen a loss that a lapse has caused.
+    pub(crate) fn note_loss_seen(&self) {
+        let mut record = self.lapses.0.lock();
+        record.last_loss_seen = Some(Instant::now());
     }
 
-    /// Returns whether the thread or task `requester` has observed a loss caused by a lapse since `time`. With `None`, returns
-    /// whether anyone has.
-    pub(crate) fn is_loss_seen_since(&self, requester: Option<u64>, time: Instant) -> bool {
-        let record = self.lapses.0.lock();
-        requester
-            .map_or(record.last_loss_seen, |requester| record.requesters.get(&requester).copied().flatten())
-            >= Some(time)
+    /// Returns whether the program has seen a loss caused by a lapse since `time`.
+    pub(crate) fn is_loss_seen_since(&self, time: Instant) -> bool {
+        self.lapses.0.lock().last_loss_seen >= Some(time)
     }
 
     /// Call this before `requester` waits in the lock queue at `directory`. It notifies this client's nodes in that queue that

@@ -77,9 +77,8 @@ pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     /// Declares the node lost if the lease is over, unless that can wait for the program's next check (`locks/held/lapse.rs`).
     fn check_lease(self: Arc<Self>);
 
-    /// Records that the node is held during a lapse of the lease. Returns the id of the thread or task that acquired it, if
-    /// known.
-    fn note_lapse(&self) -> Option<u64>;
+    /// Records that the node is held during a lapse of the lease.
+    fn note_lapse(&self);
 
     /// Tells a node that was held during a lapse that `requester`, a thread or task of the same client, is about to wait for it.
     fn note_own_waiter(self: Arc<Self>, requester: Option<u64>);

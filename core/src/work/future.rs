@@ -77,7 +77,7 @@ impl<F: Future> RunningFunction<F> {
         let output = self.output().await;
         match output {
             Some(_) => self.lent.has_returned = true,
-            None => self.lent.hold.held_node().note_listener_notified(&[]),
+            None => self.lent.hold.held_node().note_listener_notified(),
         }
         output
     }

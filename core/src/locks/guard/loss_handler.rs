@@ -89,7 +89,7 @@ impl Guard {
     /// `FORKED` in a child of fork().
     #[doc(hidden)]
     pub fn loss_handler(&self) -> Result<LossHandler> {
-        self.new_loss_handler(Some(current_owners().into()))
+        self.new_loss_handler(Some(Listener::default()))
     }
 
     /// Records that a block, such as Python's `with`, runs under the lock until the guard is released. Closing the client does

@@ -16,7 +16,6 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::{Callback, Hold, Listener};
 use crate::locks::held::write_order::WriteOrder;
-use crate::locks::scope::current_owners;
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, TrackedNode};
@@ -365,7 +364,7 @@ impl Guard {
     pub fn lost(&self) -> Op<Loss> {
         Op::attempt(|| {
             let state = self.state.get()?;
-            let (holds, listener) = (state.holds.clone(), Listener::from(current_owners()));
+            let (holds, listener) = (state.holds.clone(), Listener::default());
             // Wait on the thread for losses, because the worker may be busy when the lock is lost.
             let runtime = Runtime::for_losses().unwrap_or_else(|_| state.context.runtime().clone());
             Ok(Op::new(&runtime, |deadline| async move {
@@ -375,7 +374,7 @@ impl Guard {
                 let lost = deadline.with_timeout_if_once(Duration::ZERO).run(any).await;
                 let (loss, ..) = lost.ok_or_else(timed_out)?;
                 // Mark the loss as seen here, because the caller may continue before the report reaches the holds.
-                holds.iter().for_each(|hold| hold.held_node().note_listener_notified(&listener));
+                holds.iter().for_each(|hold| hold.held_node().note_listener_notified());
                 Ok(loss)
             }))
         })

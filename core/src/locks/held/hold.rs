@@ -23,9 +23,8 @@ pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
 /// A value that a hold keeps alive, and drops when it ends.
 pub(crate) type Attachment = Box<dyn Any + Send + Sync>;
 
-/// Represents code that is waiting for the loss of a hold, and contains that code's owner ids. The listener stays registered
-/// until it is dropped or the hold ends.
-pub(crate) type Listener = Arc<[u64]>;
+/// Represents code that is waiting for the loss of a hold. It stays registered until it is dropped or the hold ends.
+pub(crate) type Listener = Arc<()>;
 
 /// The mutex's options for passing the lock to another task of this client when the guard is released.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -61,7 +60,7 @@ pub(crate) struct Hold {
     handoff_target: OnceLock<(Arc<dyn HandoffTarget>, HandoffOptions)>,
     /// `true` while the hold counts as a loss handler, which delays the deletion of a lost node.
     handles_loss: AtomicBool,
-    listeners: Mutex<Vec<Weak<[u64]>>>,
+    listeners: Mutex<Vec<Weak<()>>>,
     attachments: Mutex<Vec<Attachment>>,
 }
 
@@ -229,12 +228,16 @@ impl Hold {
         listeners.push(Arc::downgrade(listener));
         drop(listeners);
         if self.peek_loss().is_some() {
-            self.held_node.note_listener_notified(listener);
+            self.held_node.note_listener_notified();
         }
     }
 
     pub(super) fn is_listened_to(&self) -> bool {
-        !self.has_ended() && self.listeners.lock().iter().any(|listener| listener.strong_count() > 0)
+        !self.has_ended() && self.has_listener()
+    }
+
+    fn has_listener(&self) -> bool {
+        self.listeners.lock().iter().any(|listener| listener.strong_count() > 0)
     }
 
     /// Fails with `LOCK_LOST` if the hold was released or is known to be lost. Does not read the clock.
@@ -304,8 +307,9 @@ impl Hold {
     pub(crate) fn notify_lost(&self, loss: Loss) {
         self.held_node.log_loss(loss);
         // Mark the loss as seen before any callback runs, so that a job which a callback stops is not recorded as done.
-        let listeners: Vec<_> = self.listeners.lock().iter().filter_map(Weak::upgrade).collect();
-        listeners.iter().for_each(|listener| self.held_node.note_listener_notified(listener));
+        if self.has_listener() {
+            self.held_node.note_listener_notified();
+        }
         let mut callbacks = self.callbacks.lock();
         // Count the loss under the lock, so that the metrics include it by the time a later release returns.
         callbacks.measured.take().into_iter().for_each(|held| held.lose(self.held_node.reason_of(loss)));

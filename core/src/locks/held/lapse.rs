@@ -10,9 +10,9 @@
 //!    end of the node or its session also end the retention. The grace period begins only then (`grace.rs`).
 //! 3. A function that ran during a lapse loses its lock if the program has seen the loss of any other lock of the client, because
 //!    it may have returned early for that reason. The loss of a job's lock affects only the jobs nested in that job.
-//! 4. A thread or task that has seen a loss may acquire a mutex again that it has in fact kept through the lapse. It would wait
-//!    for itself, so the old node is given up, unless a block runs under it. Other calls that may wait forever for their own
-//!    client cause a warning (`warnings.rs`).
+//! 4. A thread or task may acquire a mutex again that it has in fact kept through the lapse. It then waits for itself, with a
+//!    warning (`warnings.rs`). The old node stays, because its guard may have been passed to a worker that still runs. It is
+//!    given up only if it has a declared owner, or is lost and retained by the caller's own block.
 
 use std::sync::Arc;
 
@@ -82,15 +82,15 @@ impl HeldNode {
             state.phase.visible() == HoldState::Lost(Loss::LeaseEnded) && !state.is_independent;
         drop(state);
         if may_stop_others {
-            self.session.note_loss_seen(owners);
+            self.session.note_loss_seen();
         }
         self.end_blocks(|owner| owners.contains(&owner));
     }
 
-    /// Records that a listener with these owner ids was told of the loss. No block retains the node then, because a listener can
+    /// Records that a listener was told of the loss. No block retains the node then, because a listener can
     /// stop them all.
-    pub(crate) fn note_listener_notified(&self, owners: &[u64]) {
-        self.note_loss_seen(owners);
+    pub(crate) fn note_listener_notified(&self) {
+        self.note_loss_seen(&[]);
         self.end_blocks(|_| true);
     }
 
@@ -158,12 +158,7 @@ impl HeldNode {
 
     /// Declares the node lost if it was held during a lapse, and the program has seen the loss of another lock since (step 3).
     pub(crate) fn lose_if_interrupted(self: &Arc<HeldNode>) {
-        self.lose_if_loss_seen(None);
-    }
-
-    /// Declares the node lost if it was held during a lapse, and `requester` has seen a loss since. `None` stands for any code.
-    fn lose_if_loss_seen(self: &Arc<HeldNode>, requester: Option<u64>) {
-        if self.has_lapsed() && self.session.is_loss_seen_since(requester, self.since) {
+        if self.has_lapsed() && self.session.is_loss_seen_since(self.since) {
             self.give_up(self.likely_loss());
         }
     }
@@ -191,8 +186,8 @@ impl HeldNode {
         }
     }
 
-    /// Called when another acquire of this client is about to wait for this node (step 4). Gives the node up if the caller would
-    /// wait for itself after a lapse, or warns if the wait may never end.
+    /// Called when another acquire of this client is about to wait for this node (step 4). Gives the node up if the caller's own
+    /// block retains it, or warns if the wait may never end.
     ///
     /// `requester` identifies the caller when the acquire starts, and is `None` once the acquire has found that it must wait.
     pub(super) fn give_up_or_warn_waiter(self: &Arc<HeldNode>, requester: Option<u64>) {
@@ -202,8 +197,6 @@ impl HeldNode {
         drop(state);
         if is_requester && is_in_block {
             self.forfeit();
-        } else if is_requester {
-            self.lose_if_loss_seen(requester);
         }
         // Don't warn about waiting for another thread's block, which normally ends by itself.
         let may_wait_forever = is_requester || (requester.is_none() && !is_in_block);

@@ -350,10 +350,8 @@ impl TrackedNode for HeldNode {
         self.lose_if_listened_to();
     }
 
-    fn note_lapse(&self) -> Option<u64> {
-        let mut state = self.state.lock();
-        state.has_lapsed = true;
-        state.requester
+    fn note_lapse(&self) {
+        self.state.lock().has_lapsed = true;
     }
 
     fn note_own_waiter(self: Arc<HeldNode>, requester: Option<u64>) {

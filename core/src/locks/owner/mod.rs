@@ -63,8 +63,8 @@ pub(crate) fn record_mutex(context: &Context, path: &ZnodePath, requester: Reque
     }
 }
 
-/// Gives up the requester's earlier node at `path` if the requester believes that it lost this mutex in an outage, although it
-/// still holds it. Its new attempt would otherwise wait behind that node forever (`held/lapse.rs`, step 4).
+/// Gives up the requester's earlier node at `path` if it has outlasted a lapse and is certainly unused. Otherwise warns that the
+/// new attempt waits behind that node (`held/lapse.rs`, step 4).
 pub(crate) fn give_up_abandoned(context: &Context, path: &ZnodePath, requester: Requester) {
     match requester {
         Requester::Unknown => {}
