@@ -134,8 +134,8 @@ impl Policy {
                 record.began = record.began.max(last.began + 1);
             }
             // Advance the scheduled time by whole periods. It normally shifts to follow a cron that starts the job late, but a
-            // triggered run, or one that `serve` starts after a pause, must not shift it.
-            Some(last) if every > 0 && (control.is_triggered || self.serving_since.is_some()) => {
+            // triggered run must not shift it.
+            Some(last) if every > 0 && control.is_triggered => {
                 let before = last.scheduled(every);
                 record.scheduled = before + ((asked - before) / every).max(1) * every;
             }

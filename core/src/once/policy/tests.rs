@@ -154,6 +154,14 @@ fn one_run_makes_up_for_a_pause_whether_it_is_triggered_or_follows_the_resume() 
 }
 
 #[test]
+fn a_served_period_that_starts_very_late_is_not_followed_at_once_by_the_next() {
+    let [_, mut job] = Job::nightly(None);
+    let late = 2 * DAY - SECOND;
+    let runs = [0, late, 2 * DAY, late + DAY].map(|elapsed| job.succeed(elapsed));
+    assert_eq!(runs, [Ok(0), Ok(late), Err(Done), Ok(late + DAY)]);
+}
+
+#[test]
 fn max_delay_applies_after_a_resume_but_not_to_a_trigger() {
     let [mut job, _] = Job::nightly(None);
     job.policy.max_delay = Some(HOUR);
