@@ -28,9 +28,13 @@ def expected() -> dict[str, str]:
             names.append(f"libzkcoord-{version}-{target['name']}.tar.gz")
         # A wheel can have several names for its platform.
         platforms = rf"(\w+\.)*{target['wheel']}(\.\w+)*"
-        wheels[f"the wheel for {target['wheel']}"] = (
-            rf"zkcoord-{re.escape(version)}-cp\d+-abi3-{platforms}\.whl"
-        )
+        abis = ["abi3"]
+        if "free_threaded" in target:
+            abis.append("cp" + target["free_threaded"].replace(".", ""))
+        for abi in abis:
+            wheels[f"the {abi} wheel for {target['wheel']}"] = (
+                rf"zkcoord-{re.escape(version)}-cp\d+-{abi}-{platforms}\.whl"
+            )
     return {name: re.escape(name) for name in names} | wheels
 
 

@@ -73,11 +73,11 @@ build_libraries() {
         cargo-zigbuild build --locked --package=zkcoord-{node,ffi,memory-server} --profile library --target "$zig"
 }
 
-# From the source distribution, which shows that it is complete.
+# build_wheel [MATURIN_ARGUMENT]...: builds from the source distribution, which shows that it is complete.
 build_wheel() {
     stage "$work/zkcoord-$version" zkcoord-python
     (cd "$work/zkcoord-$version" &&
-        maturin build --release --strip --zig --target "$rust" --compatibility "$policy" --out "$dist")
+        maturin build --release --strip --zig --target "$rust" --compatibility "$policy" --out "$dist" "$@")
 }
 
 build_addon() {
@@ -109,6 +109,9 @@ build_target() (
     [[ $rust != *-musl ]] || zig=$rust RUSTFLAGS+=" -C target-feature=-crt-static"
     build_libraries
     build_wheel
+    # Free-threaded Python cannot load the abi3 wheel. maturin knows its settings, so it need not be installed.
+    free_threaded=$(field "$name" free_threaded)
+    [ -z "$free_threaded" ] || build_wheel --interpreter "python$free_threaded"
     build_addon
     build_tarball
 )

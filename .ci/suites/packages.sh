@@ -47,7 +47,7 @@ check_files() {
     local file
     check env --chdir "$dist" sha256sum --check --quiet SHA256SUMS
     check twine check --strict "$dist"/*.whl "$dist"/zkcoord-*.tar.gz
-    check abi3audit --strict "$dist"/*.whl
+    check abi3audit --strict "$dist"/*-abi3-*.whl
     check bindings-node/node_modules/.bin/publint run "$dist"/zkcoord-[0-9]*.tgz --strict
     check bindings-node/node_modules/.bin/attw "$dist"/zkcoord-[0-9]*.tgz
     unpack_all
@@ -76,6 +76,11 @@ in_python() {
 in_python_from_source() {
     local apart="--config profile.dev.package.async-io.debug=2 --config profile.dev.package.async-net.debug=2"
     PIP_CONSTRAINT=$PWD/.ci/tools/requirements.txt MATURIN_PEP517_ARGS="--profile dev $apart" in_python "$dist"/zkcoord-*.tar.gz
+}
+
+in_free_threaded_python() {
+    .ci/setup.sh free-threaded &&
+        PATH=$PWD/.build/conda/free-threaded/bin:$PATH in_python --no-index --only-binary zkcoord --find-links "$dist" zkcoord
 }
 
 # node_project TOOLS: makes a project with the tools of that folder of .ci/tools, the package and its tests.
@@ -145,7 +150,7 @@ check_other() {
         "${root[0]}/lib/libzkcoord.so" -Wl,-rpath,"${root[0]}/lib" -o "$folder/lock"
     timed with_server "${run[@]}" "$folder/lock"
     [[ $name == *-gnu ]] || return 0
-    timed with_server env PYTHONPATH="$(echo "$scratch"/unpacked/*manylinux*_"$cpu".whl)" \
+    timed with_server env PYTHONPATH="$(echo "$scratch"/unpacked/*-abi3-manylinux*_"$cpu".whl)" \
         "${run[@]}" "$arm64/usr/bin/python3" "$programs/lock.py"
     cp "$programs/lock.mjs" "$folder"
     npm_install "$folder" --offline --force "$dist"/zkcoord-[0-9]*.tgz "$dist/zkcoord-$name"-*.tgz
@@ -168,6 +173,8 @@ for tarball in "$dist"/libzkcoord-*.tar.gz; do
     timed in_cpp
     timed in_rust
     check in_python --no-index --only-binary zkcoord --find-links "$dist" zkcoord
+    # With --built, the release workflow tries this wheel in its next job.
+    [ "${1:-}" = --built ] || check in_free_threaded_python
     check in_python_from_source
     check_node
 done

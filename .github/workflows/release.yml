@@ -42,7 +42,7 @@ jobs:
         run: |
           node >>"$GITHUB_OUTPUT" <<'END'
           const targets = require('./packaging/targets.json')
-          console.log('linux=' + JSON.stringify(targets.filter(({ runner }) => !runner).map(({ name }) => name)))
+          console.log('linux=' + JSON.stringify(targets.filter(({ runner }) => !runner)))
           console.log('native=' + JSON.stringify(targets.filter(({ runner }) => runner)))
           END
       - run: sed 's/^/--package=/' packaging/crates.txt | xargs cargo publish --dry-run --locked
@@ -63,12 +63,13 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: ${{ fromJSON(needs.build.outputs.linux) }}
-    runs-on: ${{ contains(matrix.target, 'arm64') && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
+        include: ${{ fromJSON(needs.build.outputs.linux) }}
+    name: try (${{ matrix.name }})
+    runs-on: ${{ contains(matrix.name, 'arm64') && 'ubuntu-24.04-arm' || 'ubuntu-24.04' }}
     timeout-minutes: 30
     env:
-      TARGET: ${{ matrix.target }}
-      SYSTEM: ${{ endsWith(matrix.target, 'musl') && 'alpine' || 'bookworm' }}
+      TARGET: ${{ matrix.name }}
+      SYSTEM: ${{ endsWith(matrix.name, 'musl') && 'alpine' || 'bookworm' }}
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
@@ -86,6 +87,13 @@ jobs:
               --env ZKCOORD_TLS_HOSTS --env ZKCOORD_TLS_CA --env ZKCOORD_TLS_CERT --env ZKCOORD_TLS_KEY \
               "${pair#*=}-$SYSTEM" /zkcoord/tests/distribution/packages/try.sh "${pair%=*}" "$TARGET"
           done
+      # Python's images have no free-threaded build, so that wheel runs on the runner itself.
+      - if: matrix.free_threaded
+        uses: actions/setup-python@a26af69be951a213d495a4c3e4e4022e16d87065 # v5.6.0
+        with:
+          python-version: ${{ matrix.free_threaded }}
+      - if: matrix.free_threaded
+        run: target/debug/zkcoord-testkit run --tls -- tests/distribution/packages/try.sh python "$TARGET"
 
   # macOS and Windows build their own wheel and addon, and take a lock with each.
   native:

@@ -28,7 +28,7 @@ def option(arguments: list[str], name: str, default: str = "") -> str:
     return arguments[arguments.index(name) + 1] if name in arguments else default
 
 
-def write_wheel(folder: Path, tag: str, module: bytes, version: str = VERSION) -> Path:
+def write_wheel(folder: Path, tag: str, module: bytes, version: str = VERSION, abi: str = "cp311-abi3") -> Path:
     """Packs the Python package of the checkout, with the metadata that maturin wrote for .build/venv."""
     sources, installed = ROOT / "bindings-python/python", distribution("zkcoord")
     info = f"zkcoord-{version}.dist-info"
@@ -38,7 +38,7 @@ def write_wheel(folder: Path, tag: str, module: bytes, version: str = VERSION) -
         "zkcoord/_zkcoord.abi3.so": module,
         f"{info}/METADATA": metadata.encode(),
         f"{info}/entry_points.txt": (installed.read_text("entry_points.txt") or "").encode(),
-        f"{info}/WHEEL": f"Wheel-Version: 1.0\nRoot-Is-Purelib: false\nTag: cp311-abi3-{tag}\n".encode(),
+        f"{info}/WHEEL": f"Wheel-Version: 1.0\nRoot-Is-Purelib: false\nTag: {abi}-{tag}\n".encode(),
     }
     record = ""
     for name, data in files.items():
@@ -47,7 +47,7 @@ def write_wheel(folder: Path, tag: str, module: bytes, version: str = VERSION) -
     files[f"{info}/RECORD"] = f"{record}{info}/RECORD,,\n".encode()
     # As maturin names it.
     tag = re.sub(r"manylinux_2_17_(\w+)", r"\g<0>.manylinux2014_\1", tag)
-    wheel = folder / f"zkcoord-{version}-cp311-abi3-{tag}.whl"
+    wheel = folder / f"zkcoord-{version}-{abi}-{tag}.whl"
     with zipfile.ZipFile(wheel, "w", zipfile.ZIP_DEFLATED, compresslevel=1) as archive:
         for name, data in files.items():
             archive.writestr(name, data)

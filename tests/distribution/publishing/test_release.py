@@ -133,6 +133,14 @@ def test_pip_picks_the_wheel_of_another_system(
         assert wheel.read("zkcoord/_zkcoord.abi3.so").decode() == target["rust"]
 
 
+@pytest.mark.parametrize(("abi", "wheel"), [("cp314", "abi3"), ("cp314t", "cp314t")])
+def test_only_free_threaded_python_gets_its_own_wheel(
+    release: Release, project: Path, abi: str, wheel: str
+) -> None:
+    release.run(f"pip download --only-binary :all: --python-version 3.14 --abi {abi} zkcoord", project)
+    assert f"-{wheel}-manylinux" in next(project.glob("*.whl")).name
+
+
 @pytest.mark.parametrize("target", OTHERS)
 def test_npm_picks_and_node_loads_the_addon_of_another_system(
     release: Release, project: Path, target: dict[str, str]

@@ -67,6 +67,7 @@ def dist(copy: Path) -> Path:
         name = target["name"]
         names += [f"zkcoord-{VERSION}-cp311-abi3-{target['wheel']}.whl", f"zkcoord-{name}-{VERSION}.tgz"]
         names += [f"libzkcoord-{VERSION}-{name}.tar.gz"] if name.startswith("linux") else []
+        names += [f"zkcoord-{VERSION}-cp314-cp314t-{target['wheel']}.whl"] if name.endswith("gnu") else []
     shutil.rmtree(copy / "dist", ignore_errors=True)
     (copy / "dist").mkdir()
     for name in names:
@@ -79,7 +80,7 @@ def test_a_whole_release_gets_its_checksums(dist: Path) -> None:
     assert run("python3 ../packaging/complete.py && sha256sum --check SHA256SUMS", dist).count("OK") == count
 
 
-@pytest.mark.parametrize("pattern", ["*win_amd64.whl", "zkcoord-darwin-x64-*", "zkcoord-[0-9]*.tgz"])
+@pytest.mark.parametrize("pattern", ["*win_amd64.whl", "*cp314t*", "zkcoord-darwin-x64-*", "zkcoord-[0-9]*.tgz"])
 def test_a_release_without_one_of_its_packages_is_refused(dist: Path, pattern: str) -> None:
     next(dist.glob(pattern)).unlink()
     status, output = attempt("python3 ../packaging/complete.py", dist)
