@@ -14,7 +14,7 @@ function run(...args) {
   if (status !== 0) process.exit(1)
 }
 
-run('build.mjs', '--release', '--', '-C', 'strip=symbols')
+run('build.mjs', '--profile', 'quick', '--', '-C', 'strip=symbols')
 rmSync(`${here}dist`, { recursive: true, force: true })
 run(fileURLToPath(new URL('bin/tsc', import.meta.resolve('typescript/package.json'))))
 copyFileSync(`${here}../LICENSE`, `${here}LICENSE`)

@@ -77,7 +77,7 @@ build_libraries() {
 build_wheel() {
     stage "$work/zkcoord-$version" zkcoord-python
     (cd "$work/zkcoord-$version" &&
-        maturin build --release --strip --zig --target "$rust" --compatibility "$policy" --out "$dist" "$@")
+        maturin build --profile release --strip --zig --target "$rust" --compatibility "$policy" --out "$dist" "$@")
 }
 
 build_addon() {

@@ -38,7 +38,7 @@ mkdir -p $work
 
 tar -xzf "$sources" -C $work
 stage "$work/zkcoord-$version" zkcoord-python
-(cd "$work/zkcoord-$version" && maturin build --release --strip --target "$rust" --out ../../../dist)
+(cd "$work/zkcoord-$version" && maturin build --profile release --strip --target "$rust" --out ../../../dist)
 
 node bindings-node/build.mjs --locked --profile library --target "$rust" -- -C strip=symbols
 stage $work/addon zkcoord-node
