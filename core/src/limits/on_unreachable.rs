@@ -63,10 +63,13 @@ impl OnUnreachable {
     }
 
     /// Fails with `CONNECTION_LOST` if the client is disconnected and a non-waiting call should not wait for a reconnect. `Allow`
-    /// and `Deny` have a fallback answer, so they wait only through a brief interruption.
+    /// and `Deny` have a fallback answer, so they wait only through a brief interruption, and not for a late link.
     pub(super) fn check_reachable(self, context: &Context) -> Result<()> {
         let waits = match self {
             OnUnreachable::Raise => context.supervisor().expects_connection(),
+            _ if context.supervisor().has_late_link() => {
+                return Err(Error::new(ErrorCode::ConnectionLost, "the server responds too slowly"));
+            }
             OnUnreachable::Allow | OnUnreachable::Deny => !context.supervisor().has_outage(),
         };
         match waits {
@@ -132,11 +135,13 @@ pub(super) fn then<T: Send + 'static, U: Send + 'static>(
     })
 }
 
-/// Waits until the client has been disconnected for a quarter of the session timeout. The time counts from the start of the
-/// outage, so later callers do not wait at all.
+/// Waits until the client has been disconnected for a quarter of the session timeout, or its link is late. The time counts
+/// from the start of the outage, so later callers do not wait at all.
 pub(super) async fn unreachable(context: &Context) {
-    context
-        .supervisor()
-        .disconnected_for(context.options().session_timeout / UNREACHABLE_TIMEOUT_DIVISOR)
-        .await;
+    let supervisor = context.supervisor();
+    tokio::select! {
+        biased;
+        () = supervisor.disconnected_for(context.options().session_timeout / UNREACHABLE_TIMEOUT_DIVISOR) => {}
+        () = supervisor.late_link() => {}
+    }
 }

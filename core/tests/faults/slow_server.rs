@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT};
-use zkcoord::State;
+use zkcoord::{Lookup, OnUnreachable, State};
 use zkcoord_testkit::{Op, eventually};
 
 /// A delay in each direction with which a round trip takes well over a quarter of the session timeout.
@@ -92,4 +92,23 @@ fn a_waiter_at_a_slow_server_lets_others_pass_and_returns() {
         waiter.join().unwrap().unwrap().release().wait().unwrap();
     });
     assert_eq!(slow.session_id().unwrap(), session);
+}
+
+#[test]
+fn on_unreachable_decides_while_every_response_is_late() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let limiter = |path: &str, choice| client.rate_limiter(path, 1, 100 * TIMEOUT).on_unreachable(choice);
+    sandbox.client().rate_limiter("/exhausted", 1, 100 * TIMEOUT).acquire(1).wait().unwrap();
+    let misses = client.miss_guard("/misses").on_unreachable(OnUnreachable::Deny);
+    proxy.delay(DELAY);
+    // This call is already waiting when the client finds the server slow.
+    assert!(matches!(misses.begin("key").timeout(TIMEOUT).wait().unwrap(), Lookup::Absent));
+    limiter("/exhausted", OnUnreachable::Allow).acquire(1).timeout(TIMEOUT).wait().unwrap();
+    let check = |path| limiter(path, OnUnreachable::Deny).check(1).timeout(TIMEOUT).wait().unwrap();
+    let decision = check("/unused");
+    assert!(decision.degraded && !decision.allowed, "{decision:?}");
+    proxy.delay(Duration::ZERO);
+    assert!(eventually(TIMEOUT, || check("/recovered").allowed));
 }

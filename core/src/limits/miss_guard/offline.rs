@@ -3,7 +3,7 @@
 //! The tasks of this process still load a key one after another, and share its value or its miss. Nothing is recorded, and other
 //! processes may load the key at the same time.
 
-use std::future::Future;
+use std::future::{Future, ready};
 
 use super::held_turn::{HeldTurn, Load};
 use super::key::{Key, LastRead, NodeVersion};
@@ -30,10 +30,13 @@ pub(super) async fn search_or_fall_back(
     search: impl Future<Output = Result<SharedLookup>>,
 ) -> Result<SharedLookup> {
     let context = key.context.clone();
+    let no_server = || Err(Error::new(ErrorCode::ConnectionLost, "no server can be reached"));
     let outcome = tokio::select! {
         biased;
+        // Don't start the search on a late link, because its requests would only add to the server's load.
+        () = ready(()), if context.supervisor().has_late_link() => no_server(),
         outcome = search => outcome,
-        () = unreachable(&context) => Err(Error::new(ErrorCode::ConnectionLost, "no server can be reached")),
+        () = unreachable(&context) => no_server(),
     };
     let is_unreachable = |error: &Error| match error.code() {
         ErrorCode::ConnectionLost => true,

@@ -108,9 +108,10 @@ pub(super) fn deadline_error(
     let is_silent =
         driver.has_request_older_than((budget / 2).min(UNRESPONSIVE_AFTER)) && link.awaits_response();
     match choice {
+        OnUnreachable::Allow | OnUnreachable::Deny if link.is_late() => no_server(),
         _ if !is_silent => timed_out(driver.retry_after(context, permits)),
         OnUnreachable::Deny => no_server(),
-        // Fail even with `Allow`, because a server that is merely slow must not lift the limit.
+        // Fail even with `Allow`, because one slow response must not lift the limit.
         OnUnreachable::Raise | OnUnreachable::Allow => no_response(),
     }
 }

@@ -10,7 +10,8 @@ use super::multi_read::RequestPermit;
 use super::throttling::RetryGuard;
 use super::traffic::PendingRequest;
 use crate::session::protocol::{Fault, Refusal};
-use crate::session::wire::Client;
+use crate::session::wire::{self, Client};
+use crate::util::time::Instant;
 
 /// The kinds of requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -87,6 +88,12 @@ impl<'a> Exchange<'a> {
             let durations = &self.link.durations;
             let durations = if self.kind == Kind::Write { &durations.writes } else { &durations.reads };
             durations.record(took);
+            // Judge lateness only with our transport. Without it pings are hidden, so an idle link would stay late forever.
+            if wire::has_our_sockets()
+                && let Some(sent) = Instant::now().checked_sub(took)
+            {
+                self.link.contact.note_round_trip(sent);
+            }
             if self.kind == Kind::Write && proves_commit(fault) {
                 lease.extend(sent.at);
                 self.link.traffic.note_write(took);

@@ -12,6 +12,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::lateness::Lateness;
 use crate::util::time::Instant;
 
 /// The longest time without a message. As in ZooKeeper's own client, it keeps proxies from closing the connection as idle.
@@ -23,6 +24,7 @@ pub(crate) struct Contact {
     times: Mutex<Times>,
     /// Notified when the server sends something after being silent for more than 3/16 of the session timeout.
     silence_ended: Notify,
+    found_late: Notify,
     on_ping_answer: OnceLock<PingListener>,
 }
 
@@ -32,8 +34,9 @@ struct Times {
     last_sent: Instant,
     has_sent: bool,
     last_received: Instant,
-    /// For each unanswered ping, the time at which the preceding message was sent.
-    unanswered_pings: VecDeque<Instant>,
+    /// For each unanswered ping, the times at which the preceding message and the ping were sent.
+    unanswered_pings: VecDeque<(Instant, Instant)>,
+    lateness: Lateness,
 }
 
 impl Contact {
@@ -45,8 +48,14 @@ impl Contact {
             has_sent: false,
             last_received: now,
             unanswered_pings: VecDeque::new(),
+            lateness: Lateness::default(),
         });
-        Contact { times, silence_ended: Notify::new(), on_ping_answer: OnceLock::new() }
+        Contact {
+            times,
+            silence_ended: Notify::new(),
+            found_late: Notify::new(),
+            on_ping_answer: OnceLock::new(),
+        }
     }
 
     /// Sets the session timeout from which the ping interval is computed.
@@ -85,11 +94,38 @@ impl Contact {
         self.silence_ended.notified().await;
     }
 
-    pub(crate) fn note_sent(&self, is_ping: bool) {
+    /// Returns whether the connection is late (`lateness.rs`).
+    pub(crate) fn is_late(&self) -> bool {
+        self.times.lock().lateness.is_late()
+    }
+
+    /// Waits until the connection is late.
+    pub(crate) async fn late(&self) {
+        loop {
+            let found_late = self.found_late.notified();
+            if self.is_late() {
+                return;
+            }
+            found_late.await;
+        }
+    }
+
+    /// Notes the response to a request or a ping that was sent at `sent`.
+    pub(crate) fn note_round_trip(&self, sent: Instant) {
         let mut times = self.times.lock();
-        let previous = std::mem::replace(&mut times.last_sent, Instant::now());
+        let session_timeout = times.session_timeout;
+        times.lateness.note_response(sent, Instant::now(), session_timeout);
+        if times.lateness.is_late() {
+            drop(times);
+            self.found_late.notify_waiters();
+        }
+    }
+
+    pub(crate) fn note_sent(&self, is_ping: bool) {
+        let (mut times, now) = (self.times.lock(), Instant::now());
+        let previous = std::mem::replace(&mut times.last_sent, now);
         times.has_sent = true;
-        times.unanswered_pings.extend(is_ping.then_some(previous));
+        times.unanswered_pings.extend(is_ping.then_some((previous, now)));
     }
 
     pub(crate) fn note_received(&self, answered_pings: usize) {
@@ -97,8 +133,12 @@ impl Contact {
         let is_unusual =
             std::mem::replace(&mut times.last_received, now) + times.session_timeout * 3 / 16 < now;
         let answered = answered_pings.min(times.unanswered_pings.len());
-        let oldest = times.unanswered_pings.drain(..answered).next();
+        let newest = times.unanswered_pings.range(..answered).next_back().map(|(_, sent)| *sent);
+        let oldest = times.unanswered_pings.drain(..answered).next().map(|(previous, _)| previous);
         drop(times);
+        if let Some(sent) = newest {
+            self.note_round_trip(sent);
+        }
         if let Some((previous, listener)) = oldest.zip(self.on_ping_answer.get()) {
             listener(now - previous);
         }

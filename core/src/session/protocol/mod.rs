@@ -3,6 +3,7 @@
 mod acl;
 mod contact;
 mod fault;
+mod lateness;
 pub(super) mod limits;
 mod listing;
 mod operations;
