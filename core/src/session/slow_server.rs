@@ -4,6 +4,9 @@
 //! been too slow for a whole session timeout, its waiting calls *step aside*. They give up the first place in a queue and their
 //! provisional nodes (`lease_keeper.rs`), and leave their groups, which might assign work to them. They rejoin when a heartbeat
 //! confirms the session.
+//!
+//! A call with a short timeout ends before it would step aside, and the next call would block the queue again. So on a late link
+//! (`protocol/lateness.rs`), an attempt confirms the session before it creates its node.
 
 use std::ops::Range;
 

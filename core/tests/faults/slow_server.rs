@@ -4,7 +4,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT};
-use zkcoord::{Lookup, OnUnreachable, State};
+use zkcoord::{ErrorCode, Lookup, OnUnreachable, State};
 use zkcoord_testkit::{Op, eventually};
 
 /// A delay in each direction with which a round trip takes well over a quarter of the session timeout.
@@ -111,4 +111,27 @@ fn on_unreachable_decides_while_every_response_is_late() {
     assert!(decision.degraded && !decision.allowed, "{decision:?}");
     proxy.delay(Duration::ZERO);
     assert!(eventually(TIMEOUT, || check("/recovered").allowed));
+}
+
+#[test]
+fn a_client_at_a_slow_server_enters_no_queue_until_the_server_recovers() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let slow = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let (mutex, semaphore) = (slow.mutex("/locks/mutex"), slow.semaphore("/locks/semaphore", 1));
+    proxy.refuse_new();
+    proxy.delay(DELAY);
+    for _ in 0..3 {
+        slow.value("/value").get_stale().timeout(2 * TIMEOUT).wait().unwrap();
+    }
+    mutex.try_acquire().wait().unwrap_err();
+    for acquire in [mutex.acquire(), semaphore.acquire(1)] {
+        assert_eq!(acquire.timeout(2 * DELAY).wait().unwrap_err().code(), ErrorCode::Timeout);
+    }
+    let mut frames = proxy.frames();
+    frames.retain(|frame| frame.path.as_ref().is_some_and(|path| path.contains("/locks")));
+    assert!(frames.is_empty(), "{frames:?}");
+    proxy.refuse(false);
+    proxy.delay(Duration::ZERO);
+    mutex.acquire().timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
 }

@@ -88,6 +88,12 @@ impl LockAttempt {
             let Ok(link) = session.link().await else {
                 return Err(Interruption::Requeue);
             };
+            // Stay out of the queue while the server is too slow for a lease, because the node could only block other clients
+            // (`session/slow_server.rs`).
+            if link.is_late() && !session.is_confirmed() {
+                Box::pin(session.confirm()).await.map_err(|_| Interruption::Requeue)?;
+                continue;
+            }
             // Delete this client's lost nodes first, so that the attempt does not queue behind them.
             drop(session.delete_lost_in(&link, &self.directory));
             let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
