@@ -37,8 +37,9 @@ install_node() {
 targets=(--lib --bins --examples "$@")
 if [ "${1:-}" = --demo ]; then
     .ci/setup.sh demo
-    # With an example, the dependencies have the features that they have in the tests, which can then use this build.
-    targets=(--lib --bin zkcoord-demo --bin contender-rust --example lock)
+    # Select one test, so that the dependencies get the features that they have in the tests, which can then use this build. One of
+    # the test kit needs no further crate.
+    targets=(--lib --bin zkcoord-demo --bin contender-rust --test zookeeper)
 else
     .ci/setup.sh
 fi
