@@ -30,7 +30,9 @@ pub(super) fn report<T: Send + 'static>(
             match cancel.get() {
                 Ok(cancel) => tokio::select! {
                     biased;
-                    () = cancel.cancelled() => Outcome::failed(Error::new(ErrorCode::Cancelled, "cancelled by the caller")),
+                    () = cancel.cancelled() => {
+                        Outcome::failed(Error::new(ErrorCode::Cancelled, "cancelled by the caller"))
+                    }
                     outcome = poll_fn(|cx| op.poll_outcome(cx)) => outcome,
                 },
                 Err(forked) => Outcome::failed(forked),

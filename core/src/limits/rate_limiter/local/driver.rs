@@ -156,7 +156,9 @@ impl Driver {
             tokio::select! {
                 outcome = outcome => {
                     pending = None;
-                    self.answer(&context, self.update_state(|scheduler| scheduler.handle_answer(outcome, Instant::now(), random::fraction())));
+                    self.answer(&context, self.update_state(|scheduler| {
+                        scheduler.handle_answer(outcome, Instant::now(), random::fraction())
+                    }));
                 }
                 () = tokio::time::sleep(wake_after.unwrap_or(MAX_SLEEP).min(MAX_SLEEP)) => {}
                 () = self.wake.notified() => {}
