@@ -50,7 +50,7 @@ proxied('an owner that has seen a loss waits for guards that it may have passed 
     const [a, b] = [await own.mutex('/a').acquire(), await own.mutex('/b').acquire()]
     await lapse(own, proxy, () => assert.equal(a.isHeld, false))
     assert.equal(b.isHeld, true)
-    await assert.rejects(own.mutex('/b').acquire({ timeout: 300 }), { code: 'TIMEOUT' })
+    await assert.rejects(own.mutex('/b').acquire({ timeout: 300 }), { name: 'AcquireTimeoutError' })
     b.check()
   })
 })
