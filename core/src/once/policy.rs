@@ -134,8 +134,8 @@ impl Policy {
                 record.began = record.began.max(last.began + 1);
             }
             // Advance the scheduled time by whole periods. It normally shifts to follow a cron that starts the job late, but a
-            // triggered run must not shift it.
-            Some(last) if every > 0 && control.is_triggered => {
+            // triggered run, or one that `serve` starts after a pause, must not shift it.
+            Some(last) if every > 0 && (control.is_triggered || self.is_served_in_time(last, asked)) => {
                 let before = last.scheduled(every);
                 record.scheduled = before + ((asked - before) / every).max(1) * every;
             }
@@ -145,6 +145,13 @@ impl Policy {
         let count = count.saturating_add(1);
         let attempts = self.attempts.map(|limit| Attempts { run: record.began, count, limit, failed: None });
         (record, Control { is_triggered: false, ..control.with_attempts(attempts) })
+    }
+
+    /// Returns whether `serve` starts a run in the first 5/8 of a period. A later run shifts the periods, as it does for any other
+    /// caller, or the next run could follow at once.
+    fn is_served_in_time(&self, last: &Record, asked: i64) -> bool {
+        let every = self.rule.every();
+        self.serving_since.is_some() && (asked - last.scheduled(every)) % every <= every / 8 * 5
     }
 
     /// Returns `control` with the failure time of the last run filled in, if it was missing. Call this while holding the mutex,
