@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 
-import { asOwner, type Client, type Guard } from 'zkcoord'
+import { AcquireTimeoutError, asOwner, type Client, type Guard } from 'zkcoord'
 
 import { aborted, proxied, SHORT_SESSION, TIMEOUT } from './support.js'
 
@@ -50,7 +50,7 @@ proxied('an owner that has seen a loss waits for guards that it may have passed 
     const [a, b] = [await own.mutex('/a').acquire(), await own.mutex('/b').acquire()]
     await lapse(own, proxy, () => assert.equal(a.isHeld, false))
     assert.equal(b.isHeld, true)
-    await assert.rejects(own.mutex('/b').acquire({ timeout: 300 }), { name: 'AcquireTimeoutError' })
+    await assert.rejects(own.mutex('/b').acquire({ timeout: 300 }), AcquireTimeoutError)
     b.check()
   })
 })
