@@ -196,7 +196,7 @@ impl Call {
                     return soon().answer(self.confirm(record)).await.ok().flatten().map(Err).ok_or(timeout);
                 }
                 Ok(RecordStatus::Due) if self.asked.elapsed() < HOLDER_DECISION_LIMIT => {
-                    sleep(HOLDER_POLL_INTERVAL).await
+                    sleep(HOLDER_POLL_INTERVAL).await;
                 }
                 Ok(RecordStatus::Due) => match (self.holder(soon()).await?, timeout) {
                     (Some(skip), _) => return Ok(Err(skip)),
