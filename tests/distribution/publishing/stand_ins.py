@@ -28,7 +28,9 @@ def option(arguments: list[str], name: str, default: str = "") -> str:
     return arguments[arguments.index(name) + 1] if name in arguments else default
 
 
-def write_wheel(folder: Path, tag: str, module: bytes, version: str = VERSION, abi: str = "cp311-abi3") -> Path:
+def write_wheel(
+    folder: Path, tag: str, module: bytes, version: str = VERSION, abi: str = "cp311-abi3"
+) -> Path:
     """Packs the Python package of the checkout, with the metadata that maturin wrote for .build/venv."""
     sources, installed = ROOT / "bindings-python/python", distribution("zkcoord")
     info = f"zkcoord-{version}.dist-info"

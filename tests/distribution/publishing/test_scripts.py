@@ -80,7 +80,9 @@ def test_a_whole_release_gets_its_checksums(dist: Path) -> None:
     assert run("python3 ../packaging/complete.py && sha256sum --check SHA256SUMS", dist).count("OK") == count
 
 
-@pytest.mark.parametrize("pattern", ["*win_amd64.whl", "*cp314t*", "zkcoord-darwin-x64-*", "zkcoord-[0-9]*.tgz"])
+@pytest.mark.parametrize(
+    "pattern", ["*win_amd64.whl", "*cp314t*", "zkcoord-darwin-x64-*", "zkcoord-[0-9]*.tgz"]
+)
 def test_a_release_without_one_of_its_packages_is_refused(dist: Path, pattern: str) -> None:
     next(dist.glob(pattern)).unlink()
     status, output = attempt("python3 ../packaging/complete.py", dist)
