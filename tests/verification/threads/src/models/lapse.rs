@@ -45,7 +45,7 @@ pub(super) fn a_look_a_listener_the_renewal_and_a_release_agree() {
     let (looker, callback) = (any_of(&[BLOCK, HEALTH_CHECK]), heard.callback(identity));
     let looking = perhaps(&hold, move |hold| [look(&hold, looker), look(&hold, looker)]);
     let listening = perhaps(&hold, |hold| {
-        let listener = Listener::from([BLOCK]);
+        let listener = Listener::default();
         hold.listen(&listener);
         hold.on_lost(callback);
         listener
@@ -82,7 +82,7 @@ pub(super) fn a_listener_is_told_in_time_of_the_lapse_after_a_renewal() {
     thread::sleep(millis(renewed));
     // The response is so late that 20 ms of the new lease are left.
     session.lease().extend(started + millis(renewed - 480));
-    let listener = Listener::from([BLOCK]);
+    let listener = Listener::default();
     hold.listen(&listener);
     hold.on_lost(heard.callback(move |_| started.until(BootInstant::now())));
     thread::sleep(millis(1000));
