@@ -25,6 +25,10 @@ impl Instant {
         self.0.checked_add(time).map(Instant)
     }
 
+    pub fn checked_sub(&self, time: Duration) -> Option<Instant> {
+        self.0.checked_sub(time).map(Instant)
+    }
+
     pub fn saturating_duration_since(&self, earlier: Instant) -> Duration {
         *self - earlier
     }
