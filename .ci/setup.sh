@@ -16,7 +16,7 @@ NODE_AT_LEAST=20.19
 # The oldest supported Rust can build this version.
 NEXTEST=0.9.114
 NEXTEST_BINARY=0.9.132
-NEWEST_PYTHON=3.14.7
+NEWEST_PYTHON=3.15.1
 FREE_THREADED_PYTHON=3.14.7
 ACTIONLINT=1.7.12
 
@@ -102,7 +102,7 @@ install_newest_python() {
     local python=python${NEWEST_PYTHON%.*}
     if ! "$python" --version &>/dev/null; then
         have micromamba || say "missing: $python. Put it on the PATH, or let micromamba fetch it"
-        conda_create python python=$NEWEST_PYTHON python-gil
+        conda_create python "python=$NEWEST_PYTHON=*_cp315"
         python=$conda/python/bin/python
     fi
     make_venv $venv-newest "$python"
