@@ -60,6 +60,17 @@ scenario('a job is given up, paused, triggered and resumed, and knows its time',
   assert.equal(await own.once('/plain').run((guard) => guard.due === null, { timeout: TIMEOUT }), true)
 })
 
+scenario('a job that the signal of serve() aborts uses no attempt', async ({ client }) => {
+  const [replica, options, shutdown] = [await client(), { every: HOUR, attempts: 1 }, new AbortController()]
+  const work = () => {
+    shutdown.abort()
+    shutdown.signal.throwIfAborted()
+  }
+  await assert.rejects(replica.once('/job', options).serve(work, { signal: shutdown.signal }), { name: 'AbortError' })
+  await replica.close()
+  assert.equal(await (await client()).once('/job', options).run(() => 'again', { timeout: TIMEOUT }), 'again')
+})
+
 scenario('a client does not wait for a run that is under way, or takes over if it fails', async ({ client }) => {
   const [mine, other] = [(await client()).once('/job'), (await client()).once('/job')]
   const failing = await mine.begin()

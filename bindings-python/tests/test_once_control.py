@@ -1,5 +1,6 @@
 """The attempts of a job, its scheduled time, and what an operator does to it."""
 
+import asyncio
 import subprocess
 import sys
 from datetime import UTC
@@ -7,10 +8,13 @@ from datetime import UTC
 import pytest
 import zkcoord
 from conftest import TIMEOUT, Sandbox
+from zkcoord import aio
 
 LEAP_DAYS = "0 0 29 2 *"
 REPLICA = """
-import os, sys, zkcoord
+import os, signal, sys, zkcoord
+signal.signal(signal.SIGINT, signal.default_int_handler)
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
 job = zkcoord.connect(sys.argv[1]).once("/job", every=3600, attempts=1)
 job.serve(lambda guard: eval(sys.argv[2]))
 """
@@ -56,3 +60,29 @@ def test_a_job_that_ends_its_process_uses_an_attempt(
     if end.startswith("os"):
         sandbox.expire_holder("/job/lock")
     assert client.once("/job", every=3600, attempts=1).begin(TIMEOUT).why == "given_up"
+
+
+@pytest.mark.parametrize(("name", "stderr"), [("SIGTERM", []), ("SIGINT", ["KeyboardInterrupt"])])
+def test_a_signal_that_ends_serve_uses_no_attempt(sandbox, client, name, stderr):
+    command = [sys.executable, "-c", REPLICA, sandbox.hosts, f"signal.raise_signal(signal.{name})"]
+    ended = subprocess.run(command, timeout=TIMEOUT, capture_output=True, text=True, check=False)
+    assert ended.stderr.splitlines()[-1:] == stderr
+    job = client.once("/job", every=3600, attempts=1)
+    assert job.status().last_failure
+    assert job.run(lambda: "again", TIMEOUT) == "again"
+
+
+@pytest.mark.parametrize(("method", "attempts"), [("serve", 0), ("run", 1)])
+def test_cancelling_a_run_uses_an_attempt_but_cancelling_serve_does_not(sandbox, client, method, attempts):
+    async def work(*_):
+        asyncio.current_task().cancel()
+        await asyncio.sleep(TIMEOUT)
+
+    async def main():
+        async with aio.connect(sandbox.hosts) as replica:
+            job = replica.once("/job", every=3600, attempts=1)
+            await (job.serve(work) if method == "serve" else job.run(work, TIMEOUT))
+
+    with pytest.raises(asyncio.CancelledError):
+        asyncio.run(main())
+    assert client.once("/job").status().attempts == attempts

@@ -50,7 +50,7 @@ impl Once {
     /// Those of [`run_loop`](Once::run_loop); `BAD_DATA`, `NOT_AUTHORIZED`, `QUOTA`. An outage does not end it.
     ///
     /// # Cancel safety
-    /// As for [`run`](Once::run).
+    /// As for [`run`](Once::run), but the cancelled run does not count towards [`attempts`](Once::attempts).
     ///
     /// # Examples
     /// ```no_run

@@ -112,6 +112,12 @@ impl Call {
     }
 
     fn end_turn(&mut self, outcome: &WorkOutcome) {
+        // Don't charge an attempt to a job that is cancelled along with its loop, which is how many services shut down.
+        if matches!(outcome, WorkOutcome::Interrupted(_) | WorkOutcome::Aborted)
+            && *self.control.is_leaving.borrow()
+        {
+            self.hold.held_node().note_job_cut_short();
+        }
         if let (Some(turn), Some((_, active)), WorkOutcome::Returned) =
             (self.turn.take(), &self.started, outcome)
         {
@@ -199,6 +205,15 @@ impl Work {
     /// effect; later ones return [`Verdict::Continue`]. In a child of fork() the loop is over, and the verdict ends it.
     pub fn complete(&self, outcome: WorkOutcome) -> Verdict {
         self.complete_with(outcome, false)
+    }
+
+    /// Notes that the function is cancelled along with its loop. Does nothing if the work is complete.
+    pub(super) fn note_cancelled(&self) {
+        if let Ok(slot) = self.call.get()
+            && let Some(call) = &*slot.lock()
+        {
+            call.hold.held_node().note_job_cut_short();
+        }
     }
 
     /// Returns whether an outage error that was created during this call still exists. If so, the function's own error may wrap

@@ -3,13 +3,13 @@
 use std::any::type_name;
 use std::fmt::Debug;
 use std::future::poll_fn;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 
 use futures_util::stream::{FuturesUnordered, StreamExt};
 
 use super::running::{Function, Kind};
-use super::{RunLoop, Verdict, WorkOutcome};
+use super::{RunLoop, Verdict, Work, WorkOutcome};
 use crate::context::Context;
 use crate::error::Error;
 use crate::locks::held::hold::Hold;
@@ -102,6 +102,17 @@ impl<F: Future> RunningFunction<F> {
     }
 }
 
+/// Tells the work when the future of its loop is dropped. A panic drops that future too, but is a failure of the function.
+struct NoteCancellation<'a>(&'a Work);
+
+impl Drop for NoteCancellation<'_> {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            self.0.note_cancelled();
+        }
+    }
+}
+
 /// Classifies a function's error: `Interrupted` if it contains the `LOCK_LOST` error of this guard, and `Failed` otherwise.
 ///
 /// This searches the error's debug text for the lock's unique node name, which every `LOCK_LOST` message contains. Following
@@ -149,7 +160,10 @@ where
                     && let Some(called) = RunningFunction::new(&guard, owner, |guard| function(shard, guard))
                 {
                     running.push(async move {
-                        let result = called.finish().await;
+                        let finishing = pin!(called.finish());
+                        // Declared after `finishing`, so that it is dropped before the function can give up the lock.
+                        let _cancellation = NoteCancellation(&work);
+                        let result = finishing.await;
                         let outcome = match &result {
                             Some(Err(error)) => classify(error, &guard),
                             _ => Some(WorkOutcome::Returned),

@@ -396,8 +396,6 @@ impl Running {
 /// Tells the code under `node` to stop. For a job, first starts the write that takes back its attempt, so that the close is
 /// already waiting for that write when the job ends.
 fn cut_short(node: &Arc<HeldNode>) {
-    if let Some(run) = node.job_run().filter(|_| node.is_current()) {
-        run.note_cut_short();
-    }
+    node.note_job_cut_short();
     node.resign();
 }

@@ -93,6 +93,30 @@ fn a_run_that_a_close_cuts_short_is_no_attempt() {
 }
 
 #[test]
+fn dropping_serve_uses_no_attempt_but_a_panic_does() {
+    let (sandbox, runtime) = (Sandbox::new(), tokio::runtime::Runtime::new().unwrap());
+    for panics in [false, true] {
+        let (client, (started, has_started)) = (sandbox.client(), std::sync::mpsc::channel());
+        let job = client.once("/job").every(DAY).attempts(1);
+        let work = move |guard: Guard| {
+            started.send(()).unwrap();
+            async move {
+                assert!(!panics);
+                guard.lost().await.map(drop)
+            }
+        };
+        let serving = runtime.spawn(async move { job.serve(work, drop).await });
+        has_started.recv_timeout(TIMEOUT).unwrap();
+        if !panics {
+            serving.abort();
+        }
+        assert_eq!(runtime.block_on(serving).unwrap_err().is_panic(), panics);
+        client.close().wait().unwrap();
+        assert_eq!(status(&sandbox.client().once("/job")).attempts, u32::from(panics));
+    }
+}
+
+#[test]
 fn a_pause_lets_a_run_finish_and_outlasts_a_forget() {
     let sandbox = Sandbox::new();
     let (job, operator) = (sandbox.client().once("/job").attempts(3), connect(&sandbox, "ops").once("/job"));

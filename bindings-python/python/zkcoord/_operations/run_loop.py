@@ -11,7 +11,7 @@ from typing import Generic, Self, TypeVar
 from zkcoord import _zkcoord
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._operations.owner import FunctionScope
-from zkcoord._operations.success import is_success
+from zkcoord._operations.success import is_stop_request, is_success
 from zkcoord.errors import ClosedError, LockLost, ZkcoordError
 
 _T = TypeVar("_T")
@@ -90,6 +90,9 @@ class Call(Generic[_T, _Guard]):
             self._run._failures.append(error)
             self._run.native.leave()
             error = None
+        elif self._run._is_job and error is not None and is_stop_request(error):
+            # Leave first, so that the core can tell this planned stop from a crash, which uses an attempt.
+            self._run.native.leave()
         verdict = self._work.complete(_outcome(error), "" if error is None else _describe(error))
         self._scope.exit()
         self.guard._note_released()

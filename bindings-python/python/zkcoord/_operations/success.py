@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import signal
+import sys
 import traceback
 from contextlib import AbstractContextManager, nullcontext, suppress
 from types import FrameType
@@ -17,11 +18,18 @@ def is_success(kind: object, exception: object) -> bool:
     """
     if not isinstance(exception, SystemExit):
         return kind is None
-    if _follows_ctrl_c(exception):
-        return False
-    frames = [frame for frame, _ in traceback.walk_tb(exception.__traceback__)]
     is_zero = exception.code is None or (isinstance(exception.code, int) and exception.code == 0)
-    return is_zero and not any(map(_handles_a_signal, frames[1:], frames))
+    return is_zero and not is_stop_request(exception)
+
+
+def is_stop_request(exception: BaseException) -> bool:
+    """Returns ``True`` if the job was stopped from outside: by a cancellation, Ctrl-C, or a signal handler's exit."""
+    if not isinstance(exception, SystemExit):
+        # asyncio is slow to import, and cannot have cancelled anything unless the program has imported it.
+        cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", KeyboardInterrupt)
+        return isinstance(exception, KeyboardInterrupt | cancelled)
+    frames = [frame for frame, _ in traceback.walk_tb(exception.__traceback__)]
+    return _follows_ctrl_c(exception) or any(map(_handles_a_signal, frames[1:], frames))
 
 
 def reporting_success(kind: object) -> AbstractContextManager[None]:

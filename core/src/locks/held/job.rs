@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use super::HeldNode;
+use crate::session::TrackedNode;
 
 /// The current run of a job. The guards of the job's mutex and a closing client reach the run through this trait.
 pub(crate) trait JobRun: Send + Sync {
     /// Returns the scheduled time of the run.
     fn due(&self) -> Option<SystemTime>;
 
-    /// Notes that the client is being closed, and tells the job to stop before it has finished.
+    /// Notes that a planned stop, of the client or of `serve`, ends the job before it has finished.
     fn note_cut_short(&self);
 }
 
@@ -22,5 +23,12 @@ impl HeldNode {
     /// Returns the run, if this is the mutex of a job that has started.
     pub(crate) fn job_run(&self) -> Option<&dyn JobRun> {
         self.job_run.get().map(Arc::as_ref)
+    }
+
+    /// Calls [`JobRun::note_cut_short`], unless the lock was already lost: the run has then failed for that reason.
+    pub(crate) fn note_job_cut_short(&self) {
+        if let Some(run) = self.job_run().filter(|_| self.is_current()) {
+            run.note_cut_short();
+        }
     }
 }
