@@ -204,3 +204,22 @@ def test_a_nested_acquire_that_fails_in_the_outage_leaves_a_retained_node_alone(
         assert eventually(lambda: WARNING in caplog.text)
         with lock.acquire(timeout=TIMEOUT) as again:
             assert again.token > guard.token
+
+
+@pytest.mark.parametrize("kind", ["reentrant", "write"])
+def test_entering_a_bare_guard_again_after_a_seen_loss_is_warned(proxied, holder, caplog, kind):
+    caplog.set_level(logging.WARNING)
+    nested, bare = (
+        holder.reentrant_mutex(path) if kind == "reentrant" else holder.rw_lock(path).write
+        for path in ("/nested", "/bare")
+    )
+    lost, kept = holder.mutex("/lost").acquire(timeout=TIMEOUT), bare.acquire(timeout=TIMEOUT)
+    with nested as outer:
+        with lapse(proxied, holder):
+            assert not lost.is_held
+        for lock in (nested, bare):
+            lock.acquire(timeout=TIMEOUT).release()
+        assert eventually(lambda: WARNING in caplog.text and kept.node in caplog.text)
+        assert outer.node not in caplog.text
+    kept.check()
+    kept.release()

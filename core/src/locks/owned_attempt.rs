@@ -118,7 +118,10 @@ impl OwnedLockAttempt {
         }
         let guard = loop {
             let hold = match entry.route(&self.path, self.role)? {
-                Route::Join(hold) => Some(hold),
+                Route::Join(hold) => {
+                    hold.held_node().warn_if_abandoned();
+                    Some(hold)
+                }
                 // The downgrade returns `None` if the write lock was lost. The next iteration then queues for the read lock.
                 Route::Downgrade(write) => Box::pin(self.downgrade().acquire(&write)).await?,
                 Route::Queue => {

@@ -12,7 +12,8 @@
 //!    it may have returned early for that reason. The loss of a job's lock affects only the jobs nested in that job.
 //! 4. A thread or task may acquire a mutex again that it has in fact kept through the lapse. It then waits for itself, with a
 //!    warning (`warnings.rs`). The old node stays, because its guard may have been passed to a worker that still runs. It is
-//!    given up only if it has a declared owner, or is lost and retained by the caller's own block.
+//!    given up only if it has a declared owner, or is lost and retained by the caller's own block. A reentrant lock is
+//!    re-entered instead, with the same warning if the program has seen a loss and no block runs under the node.
 
 use std::sync::Arc;
 
@@ -158,9 +159,13 @@ impl HeldNode {
 
     /// Declares the node lost if it was held during a lapse, and the program has seen the loss of another lock since (step 3).
     pub(crate) fn lose_if_interrupted(self: &Arc<HeldNode>) {
-        if self.has_lapsed() && self.session.is_loss_seen_since(self.since) {
+        if self.is_interrupted() {
             self.give_up(self.likely_loss());
         }
+    }
+
+    fn is_interrupted(&self) -> bool {
+        self.has_lapsed() && self.session.is_loss_seen_since(self.since)
     }
 
     /// Returns a new hold under which a job's completion can be recorded. Returns `None` if the lock is lost, unless the holder
@@ -186,6 +191,14 @@ impl HeldNode {
         }
     }
 
+    /// Called when the node's owner re-enters the lock (step 4). Only warns, because a program that starts again after a loss
+    /// looks the same as a nested call, whose caller still needs the lock.
+    pub(crate) fn warn_if_abandoned(&self) {
+        if self.is_interrupted() && self.state.lock().blocks.is_empty() {
+            self.warn_of_kept_guard("re-enters");
+        }
+    }
+
     /// Called when another acquire of this client is about to wait for this node (step 4). Gives the node up if the caller's own
     /// block retains it, or warns if the wait may never end.
     ///
@@ -201,7 +214,7 @@ impl HeldNode {
         // Don't warn about waiting for another thread's block, which normally ends by itself.
         let may_wait_forever = is_requester || (requester.is_none() && !is_in_block);
         if self.is_retained() || (may_wait_forever && self.has_lapsed() && self.is_current()) {
-            self.warn_of_own_waiter();
+            self.warn_of_kept_guard("waits for");
         }
     }
 }

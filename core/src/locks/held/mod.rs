@@ -54,7 +54,7 @@ pub(crate) struct HeldNode {
     watched: AtomicBool,
     has_listener: AtomicBool,
     is_loss_logged: AtomicBool,
-    is_waiter_warned: AtomicBool,
+    is_kept_guard_warned: AtomicBool,
     revoke_requested: AtomicBool,
     loss_handlers: LossHandlers,
     /// All nodes of a guard that holds several locks, such as a multi-mutex. If one of these *companions* is lost, all are lost.
@@ -82,7 +82,7 @@ impl HeldNode {
             watched: AtomicBool::new(false),
             has_listener: AtomicBool::new(false),
             is_loss_logged: AtomicBool::new(false),
-            is_waiter_warned: AtomicBool::new(false),
+            is_kept_guard_warned: AtomicBool::new(false),
             revoke_requested: AtomicBool::new(false),
             loss_handlers: LossHandlers::default(),
             companions: OnceLock::new(),

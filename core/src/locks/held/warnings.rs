@@ -31,15 +31,17 @@ impl HeldNode {
         }
     }
 
-    /// Warns that a call may wait forever for this node of its own client.
-    pub(super) fn warn_of_own_waiter(&self) {
+    /// Warns that the program may have abandoned this node's guard. `action` is what a call of the same client does with the node.
+    pub(super) fn warn_of_kept_guard(&self, action: &str) {
         static WARNING: OnceEachProcess = OnceEachProcess::new();
-        if !self.is_waiter_warned.swap(true, Ordering::AcqRel) {
-            let message = "a call waits for a guard that its own client has kept through an outage; if that guard is no longer in \
-                           use, release it before acquiring the lock again";
+        if !self.is_kept_guard_warned.swap(true, Ordering::AcqRel) {
+            let message = format!(
+                "a call {action} a guard that its own client has kept through an outage; if that guard is no longer in use, \
+                 release it before acquiring the lock again"
+            );
             let node = self.node.clone();
             tracing::warn!(node = &*node, "{message}");
-            callback::dispatch(move || WARNING.print(&node, message));
+            callback::dispatch(move || WARNING.print(&node, &message));
         }
     }
 
