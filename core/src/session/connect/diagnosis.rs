@@ -35,7 +35,7 @@ const TLS_ALERT: u8 = 21;
 const CLOSED_HINT: &str =
     "check whether this client's address has reached the server's limit of connections (maxClientCnxns)";
 
-const SLOW_SERVER_HINT: &str = "answers, but opened no session in time; try a longer connect_timeout";
+const SLOW_SERVER_HINT: &str = "answers, but opened no session in time; check its load and its disk, or at startup try a longer connect_timeout";
 
 /// The kinds of servers that lack operations.
 pub(super) enum ServerKind {
