@@ -187,7 +187,7 @@ fn retry_after_refused_member(group: WriteGroup, index: usize, refusal: Refusal)
     }
     if !group.containers.is_empty() {
         // Look the directories up again, because the refused `multi` has created none of them.
-        parent_unknown.extend(before.into_iter().chain(behind));
+        parent_unknown.extend(before.into_iter().chain(repeated).chain(behind));
         return FollowUp { parent_unknown, ..FollowUp::default() };
     }
     if !parent_unknown.is_empty() {
