@@ -15,6 +15,7 @@ use super::record_node::RecordNode;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
+use crate::locks::held::HeldNode;
 use crate::locks::held::job::JobRun;
 use crate::metrics::labels::Run;
 use crate::op::deadline::ZERO_TIMEOUT_WAIT;
@@ -78,10 +79,12 @@ impl JobRun for StartedRun {
         self.due
     }
 
-    /// Subtracts this run from the attempt count, so that restarts during deployments cannot use up a job's attempts. The write
-    /// does not depend on the mutex, because the job may already have released it.
-    fn note_cut_short(&self) {
+    /// Subtracts this run from the attempt count, so that restarts during deployments cannot use up a job's attempts. A run
+    /// that has already lost its mutex has failed for that reason, and still counts.
+    fn note_cut_short(&self, mutex: &Arc<HeldNode>) {
         let Some((attempt, context)) = self.attempt.zip(self.context.upgrade()) else { return };
+        // Keep the mutex until the write ends, or a host that stands by would read the old count and skip the job.
+        let Some(guard) = mutex.join().map(|hold| Guard::new(context.clone(), hold)) else { return };
         let (nodes, session) = (Nodes::new(context.clone(), &self.job), self.session.clone());
         let registration = Registration::write(&context);
         context.spawn(async move {
@@ -94,7 +97,7 @@ impl JobRun for StartedRun {
                     tracing::warn!(%error, "a job was told to stop, and its run counts as an attempt");
                 }
             });
-            session.keep_while_reachable(registration, uncounting).await;
+            session.keep_while_reachable((guard, registration), uncounting).await;
         });
     }
 }

@@ -93,6 +93,31 @@ fn a_run_that_a_close_cuts_short_is_no_attempt() {
 }
 
 #[test]
+fn a_standby_takes_over_a_run_that_is_cut_short() {
+    for closes in [false, true] {
+        let sandbox = Sandbox::new();
+        let (proxy, job) = (sandbox.proxy(), |client: &Client| client.once("/job").every(DAY).attempts(1));
+        let (client, standby) = (sandbox.client_through(&proxy), job(&sandbox.client()));
+        let serving = job(&client).run_loop().unwrap();
+        let (work, guard) = serving.next().timeout(TIMEOUT).wait().unwrap().unwrap();
+        assert!(work.start(thread_owner()));
+        std::thread::scope(|scope| {
+            scope.spawn(|| fail(&standby));
+            assert!(eventually(TIMEOUT, || sandbox.children("/job/lock").len() == 2));
+            // Give the standby time to read the count between two requests of the other client.
+            proxy.delay(Duration::from_millis(50));
+            if closes {
+                scope.spawn(|| client.close().wait().unwrap());
+                guard.lost().timeout(TIMEOUT).wait().unwrap();
+            } else {
+                serving.leave();
+            }
+            work.complete(WorkOutcome::Aborted);
+        });
+    }
+}
+
+#[test]
 fn dropping_serve_uses_no_attempt_but_a_panic_does() {
     let (sandbox, runtime) = (Sandbox::new(), tokio::runtime::Runtime::new().unwrap());
     for panics in [false, true] {

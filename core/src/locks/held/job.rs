@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use super::HeldNode;
-use crate::session::TrackedNode;
 
 /// The current run of a job. The guards of the job's mutex and a closing client reach the run through this trait.
 pub(crate) trait JobRun: Send + Sync {
@@ -12,7 +11,7 @@ pub(crate) trait JobRun: Send + Sync {
     fn due(&self) -> Option<SystemTime>;
 
     /// Notes that a planned stop, of the client or of `serve`, ends the job before it has finished.
-    fn note_cut_short(&self);
+    fn note_cut_short(&self, mutex: &Arc<HeldNode>);
 }
 
 impl HeldNode {
@@ -25,10 +24,10 @@ impl HeldNode {
         self.job_run.get().map(Arc::as_ref)
     }
 
-    /// Calls [`JobRun::note_cut_short`], unless the lock was already lost: the run has then failed for that reason.
-    pub(crate) fn note_job_cut_short(&self) {
-        if let Some(run) = self.job_run().filter(|_| self.is_current()) {
-            run.note_cut_short();
+    /// Calls [`JobRun::note_cut_short`], if this is the mutex of a job that has started.
+    pub(crate) fn note_job_cut_short(self: &Arc<HeldNode>) {
+        if let Some(run) = self.job_run() {
+            run.note_cut_short(self);
         }
     }
 }
