@@ -15,6 +15,7 @@ REPLICA = """
 import os, signal, sys, zkcoord
 signal.signal(signal.SIGINT, signal.default_int_handler)
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+signal.signal(signal.SIGALRM, lambda *_: sys.exit(3))
 job = zkcoord.connect(sys.argv[1]).once("/job", every=3600, attempts=1)
 job.serve(lambda guard: eval(sys.argv[2]))
 """
@@ -51,7 +52,7 @@ def test_bad_attempts_are_refused(client: zkcoord.Client, attempts: int) -> None
         client.once("/job", attempts=attempts)
 
 
-@pytest.mark.parametrize("end", ["os._exit(3)", "sys.exit(3)"])
+@pytest.mark.parametrize("end", ["os._exit(3)", "sys.exit(3)", "signal.raise_signal(signal.SIGALRM)"])
 def test_a_job_that_ends_its_process_uses_an_attempt(
     sandbox: Sandbox, client: zkcoord.Client, end: str
 ) -> None:

@@ -6,9 +6,13 @@ import signal
 import sys
 import traceback
 from contextlib import AbstractContextManager, nullcontext, suppress
+from itertools import pairwise
 from types import FrameType
 
 from zkcoord.errors import ForkedError
+
+# Other signals, such as the SIGALRM of a time limit, mean that the job has failed. Each system lacks some of these.
+_SHUTDOWN_SIGNALS = {getattr(signal, f"SIG{name}", None) for name in ("TERM", "INT", "HUP", "QUIT", "BREAK")}
 
 
 def is_success(kind: object, exception: object) -> bool:
@@ -19,17 +23,16 @@ def is_success(kind: object, exception: object) -> bool:
     if not isinstance(exception, SystemExit):
         return kind is None
     is_zero = exception.code is None or (isinstance(exception.code, int) and exception.code == 0)
-    return is_zero and not is_stop_request(exception)
+    return is_zero and not _follows_ctrl_c(exception) and not _signal_handlers(exception)
 
 
 def is_stop_request(exception: BaseException) -> bool:
-    """Returns ``True`` if the job was stopped from outside: by a cancellation, Ctrl-C, or a signal handler's exit."""
+    """Returns ``True`` if the job was stopped from outside: by a cancellation, Ctrl-C, or a signal to shut down."""
     if not isinstance(exception, SystemExit):
         # asyncio is slow to import, and cannot have cancelled anything unless the program has imported it.
         cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", KeyboardInterrupt)
         return isinstance(exception, KeyboardInterrupt | cancelled)
-    frames = [frame for frame, _ in traceback.walk_tb(exception.__traceback__)]
-    return _follows_ctrl_c(exception) or any(map(_handles_a_signal, frames[1:], frames))
+    return _follows_ctrl_c(exception) or any(map(_has_shutdown_signal, _signal_handlers(exception)))
 
 
 def reporting_success(kind: object) -> AbstractContextManager[None]:
@@ -40,6 +43,18 @@ def reporting_success(kind: object) -> AbstractContextManager[None]:
 def _follows_ctrl_c(exception: BaseException) -> bool:
     cause = exception.__context__
     return cause is not None and (isinstance(cause, KeyboardInterrupt) or _follows_ctrl_c(cause))
+
+
+def _signal_handlers(exception: BaseException) -> list[FrameType]:
+    """Returns the frames of the signal handlers that the exception has passed through."""
+    frames = (frame for frame, _ in traceback.walk_tb(exception.__traceback__))
+    return [frame for caller, frame in pairwise(frames) if _handles_a_signal(frame, caller)]
+
+
+def _has_shutdown_signal(handler: FrameType) -> bool:
+    """Looks for the signal's number among the handler's arguments, which may be packed in ``*args``."""
+    values = (value[0] if type(value) is tuple and value else value for value in handler.f_locals.values())
+    return any(type(value) is int and value in _SHUTDOWN_SIGNALS for value in values)
 
 
 def _handles_a_signal(frame: FrameType, caller: FrameType) -> bool:
