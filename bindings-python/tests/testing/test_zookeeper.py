@@ -104,10 +104,12 @@ def test_a_server_ends_when_its_process_is_killed() -> None:
     assert eventually(lambda: not Path(f"/proc/{pid}").exists() and not Path(folder).exists())
 
 
-def test_an_unreachable_server_object_ends_its_server_silently() -> None:
+# Start one server in each program, because a JVM can take half of the timeout beside the other suites.
+@pytest.mark.parametrize("end", ["del server\nassert not folder.exists()", ""], ids=["collected", "at exit"])
+def test_an_unreachable_server_object_ends_its_server_silently(end: str) -> None:
     program = (
-        "from zkcoord.testing import ZooKeeper\nprint(ZooKeeper()._folder)\n"
-        "kept = ZooKeeper()\nprint(kept._folder)"
+        "from zkcoord.testing import ZooKeeper\nserver = ZooKeeper()\n"
+        f"folder = server._folder\nprint(folder)\n{end}"
     )
     ran = subprocess.run(
         [sys.executable, "-W", "error", "-c", program], capture_output=True, text=True, timeout=TIMEOUT
