@@ -238,7 +238,7 @@ check_languages() {
     ln -s "$PWD"/{include,node_modules} "$copy"
     ln -s "$PWD/.build/venv" "$copy/.build"
     ln -s "$kit" "$libraries"/libzkcoord.so* "$copy/target/debug"
-    for program in candidate {outcomes,stopping}/main; do
+    for program in candidate {outcomes,restart,stopping}/main; do
         rust_compiles "$copy/tests/languages/$program.rs" -o "$copy/target/debug/${program%/*}-rust"
     done
     differences=$(grep -soP '^stopping\.test\.mjs::\K.*' "tests/distribution/releases/differences/$release.txt" | paste -sd '|' || true)
