@@ -116,10 +116,6 @@ async fn late_handshakes(caller: &Caller, guard: &Guard) {
     reconnect(caller).await;
     if plan.balancer.is_some() {
         sleep(2 * timeout).await;
-    } else {
-        // Two abandoned handshakes in turn can take the session. After the second, the client notices that with its next heartbeat,
-        // and probes the servers.
-        sleep((2 * delay + timeout / 4).saturating_sub(timeout)).await;
     }
     let settled = world::now();
     sleep(timeout).await;
