@@ -27,10 +27,7 @@ def camel(name: str) -> str:
 def blocks(text: str, begin: str, end: str) -> list[tuple[re.Match[str], str]]:
     """Returns the blocks whose first line matches ``begin`` and whose last line is ``end``, without these lines."""
     starts = re.finditer(begin, text, re.MULTILINE)
-    return [
-        (start, text[start.end() - 1 : text.index(end, start.end() - 1)])
-        for start in starts
-    ]
+    return [(start, text[start.end() - 1 : text.index(end, start.end() - 1)]) for start in starts]
 
 
 def without_comments(file: Path) -> str:
@@ -40,24 +37,18 @@ def without_comments(file: Path) -> str:
 
 def rust() -> Surface:
     """Reads the methods and fields of the types that the core exports."""
-    exports = re.findall(
-        r"^pub use [^;]+;", (ROOT / "core/src/lib.rs").read_text(), re.MULTILINE
-    )
+    exports = re.findall(r"^pub use [^;]+;", (ROOT / "core/src/lib.rs").read_text(), re.MULTILINE)
     public = set(re.findall(r"\b[A-Z]\w+\b", " ".join(exports)))
     found: Surface = {}
     for file in sorted((ROOT / "core/src").rglob("*.rs")):
         text = file.read_text()
-        for start, body in blocks(
-            text, r"^impl(?:<[^>]*>)? (\w+)(?:<[^>]*>)? \{\n", "\n}"
-        ):
+        for start, body in blocks(text, r"^impl(?:<[^>]*>)? (\w+)(?:<[^>]*>)? \{\n", "\n}"):
             if start[1] in public:
                 found |= _rust_methods(start[1], body, public)
         for start, body in blocks(text, r"^pub struct (\w+) \{\n", "\n}"):
             if start[1] in public:
                 fields = re.findall(r"^ {4}pub (?:r#)?(\w+): ", body, re.MULTILINE)
-                found |= {
-                    f"{start[1]}.{field}": f"{start[1]}::{field}" for field in fields
-                }
+                found |= {f"{start[1]}.{field}": f"{start[1]}::{field}" for field in fields}
     return found
 
 
@@ -75,8 +66,7 @@ def _rust_methods(name: str, body: str, public: set[str]) -> Surface:
             found[f"{name}.{member}"] = own
         if name == "Client" and camel(member) in public:
             found |= {
-                f"{camel(member)}({option})": f"{own}({option})"
-                for option in re.findall(r"(\w+): ", given)
+                f"{camel(member)}({option})": f"{own}({option})" for option in re.findall(r"(\w+): ", given)
             }
     return found
 
@@ -84,9 +74,7 @@ def _rust_methods(name: str, body: str, public: set[str]) -> Surface:
 def c() -> Surface:
     """Reads the functions of ``zkcoord.h``."""
     text = without_comments(ROOT / "include/zkcoord.h")
-    functions = re.findall(
-        r"^ZKCOORD_API\s[^(;]*?\bzkcoord_(\w+)\(([^;]*)\);", text, re.MULTILINE
-    )
+    functions = re.findall(r"^ZKCOORD_API\s[^(;]*?\bzkcoord_(\w+)\(([^;]*)\);", text, re.MULTILINE)
     objects = re.findall(r"^typedef struct zkcoord_(\w+)", text, re.MULTILINE)
     found: Surface = {}
     for name, signature in functions:
@@ -95,9 +83,7 @@ def c() -> Surface:
         if option := re.match(r"(?:(\w+)_)?options_(?:set|add)_(\w+)", name):
             found[f"{camel(option[1] or 'client')}({option[2]})"] = f"zkcoord_{name}"
             continue
-        made = max(
-            (one for one in objects if name.startswith(f"{one}_")), key=len, default=""
-        )
+        made = max((one for one in objects if name.startswith(f"{one}_")), key=len, default="")
         member = name.removeprefix(f"{made}_")
         if member not in ("new", "new_with_options"):
             # `try_acquire_for` is `try_acquire` with a timeout, and `retry_after_ms` names its unit.
@@ -144,10 +130,7 @@ def cpp() -> Surface:
     def members_of(name: str) -> dict[str, str]:
         bases, own = classes.get(name, ([], {}))
         inherited = {
-            member: given
-            for base in bases
-            if base != name
-            for member, given in members_of(base).items()
+            member: given for base in bases if base != name for member, given in members_of(base).items()
         }
         return inherited | own
 
@@ -163,19 +146,14 @@ def cpp() -> Surface:
                 found[f"{name}.{member}"] = own
             if name == "Client" and camel(member) in classes:
                 options = re.findall(r"(\w+)(?: = [^,]*)?(?:,|\)$)", given)
-                found |= {
-                    f"{camel(member)}({option})": f"{own}({option})"
-                    for option in options
-                }
+                found |= {f"{camel(member)}({option})": f"{own}({option})" for option in options}
     return found
 
 
 def _cpp_members(body: str, *, is_public: bool) -> dict[str, str]:
     """Returns the public members of a class, methods with their parameters."""
     members: dict[str, str] = {}
-    method = re.compile(
-        r" {4}(?! |using|friend|struct|template <class T> struct)(?:[^(]*[ &*])?(\w+)\((.*)"
-    )
+    method = re.compile(r" {4}(?! |using|friend|struct|template <class T> struct)(?:[^(]*[ &*])?(\w+)\((.*)")
     fields = re.compile(r" {4}(?:[\w:<>]+ )+(\w+(?:, \w+)*)(?: = .*|\{.*\})?;")
     # A member becomes one line, with everything that is indented below it.
     for line in re.sub(r"\n {5,}", " ", body).splitlines():
@@ -200,9 +178,7 @@ def python() -> Surface:
                     classes[node.name] = node
                 elif isinstance(node, ast.FunctionDef) and node.name == "connect":
                     connect = _options(node.args)
-    exported = re.findall(
-        r'^    "(\w+)",$', (package / "__init__.py").read_text(), re.MULTILINE
-    )
+    exported = re.findall(r'^    "(\w+)",$', (package / "__init__.py").read_text(), re.MULTILINE)
 
     def members_of(name: str) -> dict[str, list[str]]:
         members: dict[str, list[str]] = {}
@@ -216,10 +192,7 @@ def python() -> Surface:
         for member, options in members_of(name).items():
             found[f"{name}.{member}"] = f"{name}.{member}"
             if name == "Client" and camel(member) in exported:
-                found |= {
-                    f"{camel(member)}({option})": f"Client.{member}({option}=)"
-                    for option in options
-                }
+                found |= {f"{camel(member)}({option})": f"Client.{member}({option}=)" for option in options}
     return found
 
 
@@ -228,17 +201,13 @@ def _python_members(node: ast.ClassDef) -> dict[str, list[str]]:
     members: dict[str, list[str]] = {}
     for one in node.body:
         if isinstance(one, ast.FunctionDef) and one.name == "__init__":
-            assigned = re.findall(
-                r"^\s+self\.([a-z]\w*)(?:: .*)? = ", ast.unparse(one), re.MULTILINE
-            )
+            assigned = re.findall(r"^\s+self\.([a-z]\w*)(?:: .*)? = ", ast.unparse(one), re.MULTILINE)
             members |= {name: [] for name in assigned}
         elif isinstance(one, ast.FunctionDef):
             members[one.name] = _options(one.args)
         elif isinstance(one, ast.AnnAssign):
             members[ast.unparse(one.target)] = []
-    return {
-        name: options for name, options in members.items() if not name.startswith("_")
-    }
+    return {name: options for name, options in members.items() if not name.startswith("_")}
 
 
 def _options(given: ast.arguments) -> list[str]:
@@ -251,16 +220,12 @@ def node() -> Surface:
     modifiers = "(?:(?:declare|static|readonly|get|async|abstract|override) )*"
     begin = r"^export (?:abstract )?(class|interface) (\w+)(?: (?:extends|implements) [^{]*)? \{\n"
     for file in sorted((ROOT / "bindings-node/lib").glob("*.ts")):
-        if (
-            file.stem == "testing"
-        ):  # as in Python, the test server is not part of the client
+        if file.stem == "testing":  # as in Python, the test server is not part of the client
             continue
         text = file.read_text()
         for start, body in blocks(text, begin, "\n}"):
             kind, name = start[1], start[2]
-            for member in re.finditer(
-                rf"^ {{2}}{modifiers}(\w+)\??(?:<[^(]*>)?[(:]", body, re.MULTILINE
-            ):
+            for member in re.finditer(rf"^ {{2}}{modifiers}(\w+)\??(?:<[^(]*>)?[(:]", body, re.MULTILINE):
                 own = member[1]
                 if (
                     own == "constructor"
@@ -271,9 +236,7 @@ def node() -> Surface:
                 if name == "ConnectOptions":
                     found[f"Client({snake(own)})"] = f"connect({{ {own} }})"
                 elif kind == "interface" and name.endswith("Options"):
-                    found[f"{name.removesuffix('Options')}({snake(own)})"] = (
-                        f"{{ {own} }}"
-                    )
+                    found[f"{name.removesuffix('Options')}({snake(own)})"] = f"{{ {own} }}"
                 else:
                     found[f"{name}.{snake(own)}"] = f"{name}.{own}"
     return found
