@@ -73,6 +73,24 @@ def test_a_signal_that_ends_serve_uses_no_attempt(sandbox, client, name, stderr)
     assert job.run(lambda: "again", TIMEOUT) == "again"
 
 
+@pytest.mark.parametrize(("name", "attempts"), [("SIGALRM", 1), ("SIGTERM", 0)])
+@pytest.mark.parametrize(
+    "handler",
+    [
+        "def handler(number, frame): code = 1; sys.exit(code)",
+        "def handler(number, frame, code=1): sys.exit(code)",
+        "def handler(number, frame): del frame; number = signal.Signals(number); sys.exit(1)",
+        "handler = functools.partial(lambda code, *_: sys.exit(code), 1)",
+    ],
+    ids=["local", "default", "converted", "partial"],
+)
+def test_an_exit_code_is_not_taken_for_the_number_of_a_signal(sandbox, client, handler, name, attempts):
+    work = f"signal.signal(signal.{name}, handler), signal.raise_signal(signal.{name})"
+    command = [sys.executable, "-c", f"import functools\n{handler}{REPLICA}", sandbox.hosts, work]
+    assert subprocess.run(command, timeout=TIMEOUT, check=False).returncode == 1
+    assert client.once("/job").status().attempts == attempts
+
+
 @pytest.mark.parametrize(("method", "attempts"), [("serve", 0), ("run", 1)])
 def test_cancelling_a_run_uses_an_attempt_but_cancelling_serve_does_not(sandbox, client, method, attempts):
     async def work(*_):

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import inspect
 import signal
 import sys
 import traceback
 from contextlib import AbstractContextManager, nullcontext, suppress
-from itertools import pairwise
+from itertools import pairwise, takewhile
 from types import FrameType
 
 from zkcoord.errors import ForkedError
@@ -52,9 +53,14 @@ def _signal_handlers(exception: BaseException) -> list[FrameType]:
 
 
 def _has_shutdown_signal(handler: FrameType) -> bool:
-    """Looks for the signal's number among the handler's arguments, which may be packed in ``*args``."""
-    values = (value[0] if type(value) is tuple and value else value for value in handler.f_locals.values())
-    return any(type(value) is int and value in _SHUTDOWN_SIGNALS for value in values)
+    """Reads the signal's number from the argument before the frame. Any other number may be an exit code."""
+    names, packed, _, values = inspect.getargvalues(handler)
+    arguments = [values[name] for name in names[: handler.f_code.co_argcount] if name in values]
+    if packed and isinstance(values.get(packed), tuple):
+        arguments += values[packed]
+    before_frame = takewhile(lambda value: not isinstance(value, FrameType), arguments)
+    numbers = [value for value in before_frame if isinstance(value, int)]
+    return bool(numbers) and numbers[-1] in _SHUTDOWN_SIGNALS
 
 
 def _handles_a_signal(frame: FrameType, caller: FrameType) -> bool:
