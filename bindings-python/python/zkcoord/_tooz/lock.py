@@ -50,8 +50,8 @@ class Lock(locking.Lock):
                 self._held.add(self)
         return guard is not None
 
-    def __enter__(self, *arguments: object, **keywords: object) -> Self:
-        super().__enter__(*arguments, **keywords)
+    def __enter__(self, blocking: bool = True, shared: bool = False, timeout: int | None = None) -> Self:
+        super().__enter__(blocking, shared, timeout)
         # If another thread's is_still_owner() finds the lock lost, other clients must still wait for this block.
         if (hold := self._hold()) is not None:
             hold.guard._open_block()
