@@ -84,10 +84,10 @@
 #include <stdint.h>
 
 /** The version of this header. zkcoord_version() returns that of the library. */
-#define ZKCOORD_VERSION "0.1.5"
+#define ZKCOORD_VERSION "0.1.6"
 #define ZKCOORD_VERSION_MAJOR 0
 #define ZKCOORD_VERSION_MINOR 1
-#define ZKCOORD_VERSION_PATCH 5
+#define ZKCOORD_VERSION_PATCH 6
 
 /** Marks every function of the library. Define ZKCOORD_STATIC to link the static library on Windows. */
 #if defined(_WIN32) && !defined(ZKCOORD_STATIC)
