@@ -287,6 +287,11 @@ impl Ensemble {
         self.peers.iter().position(|peer| matches!(peer.role, Role::Leading(epoch, _) if epoch == self.epoch))
     }
 
+    /// Returns whether a server is paused.
+    pub fn is_paused(&self, server: usize) -> bool {
+        self.peers[server].is_paused
+    }
+
     fn set_timer(&mut self, time: Millis, timer: Timer) {
         self.timers_set += 1;
         self.timers.insert((time, self.timers_set), timer);

@@ -80,6 +80,7 @@ async fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
         _ => Plan::random(),
     };
     world::begin(plan.setup, Ensemble::with_journal(plan.servers.clone()), detail);
+    world::connection_limit::share_address();
     world::note(format_args!("{name}: {plan:?}"));
     if let Some(policy) = plan.balancer {
         world::balancer::rotate(policy, 0..plan.servers.servers);

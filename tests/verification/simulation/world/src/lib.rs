@@ -7,6 +7,7 @@
 //! | `host.rs` | processes that can be paused and killed, and their clocks |
 //! | `network.rs` | connections that are slow, stall, and break |
 //! | `balancer.rs` | one address for several servers |
+//! | `connection_limit.rs` | the servers' limit on the connections from one address |
 //! | `disk.rs` | the slow disk of a standalone server |
 //! | `client.rs` | the client of one connection, in place of zookeeper-client |
 //! | `traffic.rs` | the requests and bytes that were sent |
@@ -14,6 +15,7 @@
 
 pub mod balancer;
 pub mod client;
+pub mod connection_limit;
 pub mod disk;
 mod history;
 mod host;
@@ -38,6 +40,7 @@ struct World {
     hosts: Vec<host::State>,
     network: network::Network,
     balancer: Option<balancer::Balancer>,
+    connection_limit: connection_limit::ConnectionLimit,
     disk: disk::Disk,
     traffic: traffic::Traffic,
     history: History,
@@ -75,6 +78,7 @@ pub fn begin(setup: Setup, ensemble: Ensemble, detail: Detail) {
         hosts,
         network,
         balancer: None,
+        connection_limit: connection_limit::ConnectionLimit::default(),
         disk: disk::Disk::default(),
         traffic: traffic::Traffic::default(),
         history,
