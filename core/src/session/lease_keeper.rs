@@ -337,10 +337,24 @@ pub(super) async fn renew_lease(session: Arc<Session>) {
 }
 
 async fn send_heartbeat(link: Arc<BatchedLink>) {
-    // Reconnect if the heartbeat fails. A leader that believes that the session has moved refuses every write over this link.
-    if let Err(Fault::Unknown) = link.heartbeat().await {
-        link.cut();
+    let sent = BootInstant::now();
+    match link.heartbeat().await {
+        // Reconnect if the heartbeat fails. A leader that believes that the session has moved refuses every write over this link.
+        Err(Fault::Unknown) => link.cut(),
+        Ok(()) if should_lift_cap(&link, sent.until(BootInstant::now())) => link.cut(),
+        _ => {}
     }
+}
+
+/// Returns whether to reconnect because a long silence still caps the lease. Only a handshake lifts the cap early
+/// (`link/lease.rs`), and without one, two pauses of the server would add up. The server must be fast again, and the link not
+/// new, so that a slow server gets no series of handshakes.
+fn should_lift_cap(link: &Link, round_trip: Duration) -> bool {
+    let timeout = link.session_timeout();
+    link.resumes_sessions()
+        && round_trip < timeout / 40
+        && link.age() > timeout / 4
+        && link.lease().is_capped_by_long_silence()
 }
 
 /// Watches a held node, and declares it lost when another client deletes it. `watch` is an existing watch on the node, if one
