@@ -87,7 +87,7 @@ export class Election {
 
   /** `true` if this client certainly leads at this moment, in a {@link Election.run} of this object. Costs no round trip. */
   get isLeader(): boolean {
-    return this.#native.isLeader || asCaller(() => this.#native.isLeader)
+    return asCaller(() => this.#native.isLeader)
   }
 
   /**

@@ -176,6 +176,9 @@ impl Election {
 
     /// Returns whether this client certainly leads at this moment, by this handle or a clone of it. Costs no round trip.
     ///
+    /// A call during an outage can lose the guard, like any check. If the session survives and the function of [`run`](Election::run)
+    /// has not seen that loss, no other candidate can lead, so other threads and tasks get `true` again. The guard stays lost.
+    ///
     /// # Examples
     /// ```no_run
     /// # fn example(client: zkcoord::Client) {
@@ -185,7 +188,8 @@ impl Election {
     /// ```
     pub fn is_leader(&self) -> bool {
         let Some(hold) = self.current_hold() else { return false };
-        let leads = hold.held_node().is_certain();
+        let node = hold.held_node();
+        let leads = node.is_certain() || (!hold.has_ended() && node.is_certainly_retained(&current_owners()));
         if !leads {
             hold.note_failed_check(&current_owners());
         }
@@ -212,12 +216,14 @@ impl Election {
     pub fn resign(&self) -> bool {
         // Resign even if the lease has just ended, because a response in flight may still renew it.
         let leading = self.current_hold().map(|hold| (hold.held_node().is_current(), hold));
+        let was_retained =
+            leading.as_ref().is_some_and(|(_, hold)| hold.held_node().is_certainly_retained(&[]));
         if let Ok(loops) = self.loops.get() {
             loops.end_current();
         }
         leading.is_some_and(|(was_current, hold)| {
             hold.resign();
-            was_current && hold.state() == HoldState::Lost(Loss::Resigned)
+            was_retained || (was_current && hold.state() == HoldState::Lost(Loss::Resigned))
         })
     }
 

@@ -29,7 +29,7 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
     @property
     def is_leader(self) -> bool:
         """``True`` if this object certainly leads at this moment, in a call of :meth:`run`. Makes no request."""
-        return self._native.is_leader() or as_caller(self._native.is_leader)
+        return as_caller(self._native.is_leader)
 
     def resign(self) -> bool:
         """Ends every :meth:`run` of this object. Makes no request, and may be called by any thread.

@@ -120,6 +120,13 @@ impl HeldNode {
         });
     }
 
+    /// Returns whether the node is retained under a renewed lease, so that no other client can have the lock. Returns `false` to
+    /// the blocks that retain it, which are identified by `owners`: they must learn of the loss.
+    pub(crate) fn is_certainly_retained(&self, owners: &[u64]) -> bool {
+        let is_own_block = self.state.lock().blocks.iter().any(|owner| owners.contains(owner));
+        !is_own_block && self.is_retained() && self.session.is_alive()
+    }
+
     /// Waits until the node is neither held nor retained.
     pub(crate) async fn retention_ended(&self) {
         self.ended().await;

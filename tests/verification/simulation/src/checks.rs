@@ -108,6 +108,7 @@ checks! {
     // untold.rs
     ToldHolderBlocksNobody, NobodyJoinsAnUntoldHolder, UntoldHolderKeepsItsNodes, UntoldJobIsRecorded,
     ToldJobDoesNotCount, LostJobIsNotRecorded, HeldLockHadNoOtherHolder, LossIsFinal, UnseenLapseLosesNothing,
+    LeaderHadNoSuccessor, LatchLeadsAgain,
     // value.rs
     ValueIsLinearizable,
     // watches.rs

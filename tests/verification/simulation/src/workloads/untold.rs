@@ -6,6 +6,7 @@
 //! 3. A guard says that it is held only if nobody else has had the lock since its grant, and never after it has reported a loss. After
 //!    an outage that nobody has seen, it says so again.
 //! 4. A job that finishes under rule 1 on a healthy host is recorded. One that has seen the loss is not, nor is any that got `LOCK_LOST`.
+//! 5. `is_leader` is never true after another client's grant. Under rule 1 on a healthy host, it is true even if the guard is lost.
 
 use std::collections::BTreeMap;
 use std::convert::Infallible;
@@ -14,7 +15,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use zkcoord::{ErrorCode, Guard, OnError, OnceRun, RunLoop, Turn, WorkOutcome, unique_owner, within};
+use zkcoord::{
+    Election, ErrorCode, Guard, OnError, OnceRun, RunLoop, Turn, WorkOutcome, unique_owner, within,
+};
 use zkcoord_ensemble::{Millis, SessionId};
 use zkcoord_world as world;
 
@@ -53,6 +56,7 @@ pub struct Untold {
 /// A guard, and what it has said so far.
 struct Watched<'a> {
     guard: &'a Guard,
+    election: Option<&'a Election>,
     path: &'a str,
     key: u64,
     has_reported_loss: AtomicBool,
@@ -129,22 +133,26 @@ impl Untold {
         if let Some(owner) = block {
             guard.start_block(owner, owner).ok()?;
         }
-        self.work(caller, PATH, &guard, block, None).await
+        self.work(caller, PATH, &guard, block, None, None).await
     }
 
     async fn lead(&self, caller: &Caller) -> Option<Holder> {
         // A shard has one worker, so that it moves only when that worker leaves.
         let path =
             if self.recipe == Recipe::Shard { format!("{PATH}/{}", world::order()) } else { PATH.into() };
+        let election = caller.client.election(&path);
         let run_loop = match self.recipe {
             Recipe::Shard => caller.client.shards(&path, 1).run_loop(OnError::Retry).ok()?,
-            _ => caller.client.election(&path).run_loop(OnError::Retry).ok()?,
+            _ => election.run_loop(OnError::Retry).ok()?,
         };
         let (work, guard) = value(caller.call_with("next", run_loop.next(), patience(caller)).await, &[])??;
         // A `ShardWorker` hands out the guard alone.
         let owner = unique_owner();
         let work = (chance(0.7) && work.start(owner)).then_some(work);
-        let holder = self.work(caller, &path, &guard, work.is_some().then_some(owner), Some(&run_loop)).await;
+        let election = (self.recipe == Recipe::Election).then_some(&election);
+        let holder = self
+            .work(caller, &path, &guard, work.is_some().then_some(owner), Some(&run_loop), election)
+            .await;
         work.map(|work| work.complete(WorkOutcome::Returned));
         holder
     }
@@ -154,7 +162,7 @@ impl Untold {
         let Turn::Run(run) = caller.client.once(&path).key("ship").begin().await.ok()? else { return None };
         let owner = unique_owner();
         run.start(owner, true).ok()?;
-        let holder = self.work(caller, &path, run.guard(), Some(owner), None).await;
+        let holder = self.work(caller, &path, run.guard(), Some(owner), None, None).await;
         self.record(caller, path, &run, holder.as_ref()).await;
         holder
     }
@@ -187,6 +195,22 @@ impl Untold {
             if !self.look(watched) && !is_block {
                 self.working.lock().remove(&watched.key);
             }
+            self.check_latch(watched);
+        }
+    }
+
+    /// Checks rule 5.
+    fn check_latch(&self, &Watched { guard, election, path, key, .. }: &Watched) {
+        let Some(leads) = election.map(Election::is_leader) else { return };
+        if leads {
+            check!(LeaderHadNoSuccessor, self.last.lock()[path] == key, "{}", guard.node());
+        }
+        if let Some(holder) = self.working.lock().get(&key)
+            && holder.limit == Millis::MAX
+            && holder.is_protected()
+            && holder.caller.is_calm_since(world::now())
+        {
+            check!(LatchLeadsAgain, leads, "{}", guard.node());
         }
     }
 
@@ -198,9 +222,11 @@ impl Untold {
         guard: &Guard,
         block: Option<u64>,
         run_loop: Option<&RunLoop>,
+        election: Option<&Election>,
     ) -> Option<Holder> {
         within(block, || guard.check()).ok()?;
-        let watched = Watched { guard, path, key: world::order(), has_reported_loss: AtomicBool::new(false) };
+        let watched =
+            Watched { guard, election, path, key: world::order(), has_reported_loss: AtomicBool::new(false) };
         self.last.lock().insert(path.into(), watched.key);
         let interval = caller.plan.session_timeout / fastrand::u64(1..8);
         tokio::select! {
