@@ -238,6 +238,12 @@ impl Work {
         if has_failed {
             call.report_failure(&outcome, verdict, at_end);
         }
+        if verdict == Verdict::Return && call.hold.held_node().has_lapsed() {
+            tracing::warn!(
+                node = &**call.hold.held_node().node(),
+                "the leader's function returned after an outage, so this client leaves the election; to campaign again, call run again"
+            );
+        }
         call.end_turn(&outcome);
         let (_registration, active) = call.started.take().unzip();
         // Release the lock before ending the loop below. Ending the loop resigns its locks, which would report this one as lost.

@@ -179,9 +179,9 @@ impl Function {
     }
 
     fn report_overrun(&self) {
-        let message = match self.node().is_retained()
-            || (self.node().is_current() && !self.node().is_certain())
-        {
+        let message = match self.node().is_current() && !self.node().is_certain() {
+            // A retained node has its own warning, which covers plain blocks too.
+            _ if self.node().is_retained() => return,
             true => {
                 "a function is still running after its lease ended; it keeps its lock only if the session has survived"
             }

@@ -5,7 +5,8 @@
 //! 2. After a resignation, it lasts for the client's `grace_period`, and the lease is renewed meanwhile.
 //! 3. A `grace_period` longer than 3/8 of the session timeout is cut short when the lease ends or `max_hold` passes, so that a
 //!    holder cannot extend either limit by resigning.
-//! 4. The grace period of a retained node begins when its retention ends (`lapse.rs`).
+//! 4. The grace period of a retained node begins when its retention ends (`lapse.rs`). If the retention itself outlasts a
+//!    grace period, the client warns.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -53,7 +54,10 @@ impl HeldNode {
 
     /// Waits until the lost node may be deleted.
     pub(super) async fn until_deletable(self: Arc<HeldNode>) {
-        self.retention_ended().await;
+        if timeout(self.session.lease_margin(), self.retention_ended()).await.is_err() {
+            self.warn_of_retention();
+            self.retention_ended().await;
+        }
         tokio::select! {
             biased;
             () = self.loss_handlers.done() => {}

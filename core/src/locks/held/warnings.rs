@@ -7,7 +7,7 @@ use super::state::{Holder, Phase};
 use crate::metrics::labels::Reason;
 use crate::runtime::{Runtime, callback, compute};
 use crate::session::Loss;
-use crate::util::stderr::OnceEachProcess;
+use crate::util::stderr::{self, OnceEachProcess};
 
 impl HeldNode {
     /// Returns the reason of a loss in metrics, or `None` if the program asked for it.
@@ -29,6 +29,15 @@ impl HeldNode {
             _ if self.reason_of(loss).is_none() => tracing::debug!(node = &*self.node, "lock given up"),
             _ => tracing::warn!(node = &*self.node, %loss, "lock lost"),
         }
+    }
+
+    /// Warns that the lost node blocks other clients, because the code under it has not noticed the loss.
+    pub(super) fn warn_of_retention(&self) {
+        let message = "lost in an outage, but the code under it has not noticed; while the session lasts, other clients wait until \
+                       that code ends, checks its guard or listens for the loss";
+        let node = self.node.clone();
+        tracing::warn!(node = &*node, "{message}");
+        callback::dispatch(move || stderr::print(&node, message));
     }
 
     /// Warns that the program may have abandoned this node's guard. `action` is what a call of the same client does with the node.
