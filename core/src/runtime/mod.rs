@@ -35,9 +35,7 @@ use tokio::task::JoinHandle;
 use crate::error::{Error, ErrorCode, Result};
 use crate::util::time::Instant;
 
-pub(crate) use computation::compute;
-#[cfg(feature = "tls")]
-pub(crate) use computation::try_compute;
+pub(crate) use computation::{compute, try_compute};
 #[cfg(test)]
 pub(crate) use guarded::panic_all;
 pub(crate) use guarded::{Task, guarded, restarted};

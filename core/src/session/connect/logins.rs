@@ -16,7 +16,7 @@ use tokio::sync::Semaphore;
 use tokio::time::{sleep, timeout};
 
 use super::ConnectFault;
-use crate::runtime::compute;
+use crate::runtime::try_compute;
 use crate::session::config::{ClientOptions, Mechanism, Sasl};
 use crate::session::wire::{self, ErrorKind, KerberosError, Login, Progress, Tickets};
 
@@ -86,11 +86,12 @@ impl Logins {
             .or_insert_with(|| Arc::new(Semaphore::new(1)))
             .clone();
         let permit = turn.acquire_owned().await;
-        compute(move || {
+        try_compute(move || {
             let _permit = permit;
             Login::kerberos(&service, &host, tickets)
         })
         .await
+        .map_err(|error| KerberosError { text: error.to_string(), is_unreachable: true })?
     }
 
     /// Returns what is wrong with the KDC, if the latest request for a ticket has no answer.

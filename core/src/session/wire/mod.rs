@@ -20,14 +20,29 @@ mod spawner;
 mod tls;
 mod transport;
 
+use std::io;
+use std::net::{SocketAddr, ToSocketAddrs};
+
+use crate::runtime::try_compute;
+
 pub(super) use client::{Client, SessionKey};
 pub(super) use connect::{Settings, connect};
 pub(super) use error::{Error, ErrorKind};
 pub(super) use sasl::{KerberosError, Login, Progress, Tickets, load_kerberos};
 pub(super) use tls::TlsOptions;
-pub(super) use tokio::net::{TcpStream as Socket, lookup_host as resolve};
+pub(super) use tokio::net::TcpStream as Socket;
 pub(super) use transport::{ADD_THE_PATCH, check_transport, has_our_sockets};
 
-pub(super) async fn open_socket(address: (&str, u16)) -> std::io::Result<Socket> {
-    Socket::connect(address).await
+/// Returns the addresses of a host. A lookup that cannot get a thread fails like any other.
+pub(super) async fn resolve((host, port): (&str, u16)) -> io::Result<std::vec::IntoIter<SocketAddr>> {
+    if let Ok(address) = host.parse() {
+        return Ok(vec![SocketAddr::new(address, port)].into_iter());
+    }
+    let name = (host.to_owned(), port);
+    try_compute(move || name.to_socket_addrs()).await?
+}
+
+pub(super) async fn open_socket(address: (&str, u16)) -> io::Result<Socket> {
+    let addresses = resolve(address).await?;
+    Socket::connect(addresses.as_slice()).await
 }

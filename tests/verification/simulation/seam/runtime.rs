@@ -92,6 +92,12 @@ pub(crate) async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send +
     work()
 }
 
+pub(crate) async fn try_compute<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> std::io::Result<T> {
+    Ok(compute(work).await)
+}
+
 pub mod callback {
     use crate::error::Result;
 

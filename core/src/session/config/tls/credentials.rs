@@ -71,14 +71,18 @@ impl TlsCredentials {
     /// Returns the current contents of the files, or their last usable contents if the current ones cannot be used.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if the files never had usable contents, `CONNECTION_LOST` if no more files can be opened now.
+    /// `INVALID_ARGUMENT` if the files never had usable contents, `CONNECTION_LOST` if the process is out of files or threads.
     pub(in crate::session) async fn credentials(
         self: &Arc<TlsCredentials>,
     ) -> Result<Arc<LoadedCredentials>> {
         let credentials = self.clone();
         // Read on another thread, because the runtime's only thread must keep renewing the leases.
         let reading = try_compute(move || credentials.load());
-        reading.await.map_err(|error| Error::internal(format!("reading the TLS files failed: {error}")))?
+        reading.await.unwrap_or_else(|error| {
+            let failed =
+                || Error::new(ErrorCode::ConnectionLost, format!("reading the TLS files failed: {error}"));
+            self.latest.lock().clone().ok_or_else(failed)
+        })
     }
 
     /// Returns the contents of the files for a connection.
