@@ -22,7 +22,7 @@ pub(crate) fn run(title: &str) -> Result<()> {
     let program = std::env::current_exe()?.with_file_name("memory");
     let mut rows = Vec::new();
     for (kind, name, count, goal) in KINDS {
-        let zookeeper = ZooKeeper::builder().start()?;
+        let zookeeper = ZooKeeper::builder().unlimited_connections().start()?;
         let mut command = Command::new(&program);
         command.args([kind, &count.to_string(), &zookeeper.hosts()]).stderr(Stdio::inherit());
         let output = String::from_utf8(command.output()?.stdout)?;

@@ -154,6 +154,8 @@ impl Servers {
     /// Starts ZooKeeper with its own defaults and those of Java, which the test kit replaces to start faster.
     pub(crate) fn start(self) -> Result<ZooKeeper> {
         let builder = ZooKeeper::builder().nodes(self.nodes).tick_time(Duration::from_secs(2));
+        // The clients stand for many machines.
+        let builder = builder.unlimited_connections();
         let options = ["-XX:TieredStopAtLevel=4", "-XX:-UseSerialGC", "-XX:+UseG1GC", "-Xmx1g"];
         let builder = options.iter().fold(builder, |builder, option| builder.java_option(option));
         let builder = match self.deletes_containers {

@@ -59,6 +59,11 @@ impl Builder {
         self
     }
 
+    /// Lifts the limit of 60 connections from one address, for a server whose clients stand for many machines.
+    pub fn unlimited_connections(self) -> Self {
+        self.property("maxClientCnxns", "0")
+    }
+
     /// Adds an option of the Java virtual machine, such as `-Dzookeeper.forceSync=yes`. It overrides the kit's own.
     pub fn java_option(mut self, option: &str) -> Self {
         self.java_options.push(option.into());
@@ -147,7 +152,6 @@ impl Builder {
             "maxSessionTimeout=60000".into(),
             "initLimit=20".into(),
             "syncLimit=10".into(),
-            "maxClientCnxns=0".into(),
             "admin.enableServer=false".into(),
             "4lw.commands.whitelist=*".into(),
         ];

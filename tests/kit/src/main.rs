@@ -47,7 +47,8 @@ fn main() -> ExitCode {
 /// Runs a command with `ZKCOORD_HOSTS` set to new servers, and returns its exit code. With TLS, `ZKCOORD_TLS_HOSTS` and the
 /// files `ZKCOORD_TLS_CA`, `..._CERT`, `..._KEY`, `..._STRANGER` and `..._STRANGER_KEY` are set too.
 fn run(mut arguments: &[&str]) -> Result<u8, String> {
-    let mut builder = ZooKeeper::builder();
+    // The command may run many unrelated tests, which would compete for the connections.
+    let mut builder = ZooKeeper::builder().unlimited_connections();
     let (command, arguments) = loop {
         arguments = match arguments {
             ["--nodes", nodes, rest @ ..] => {

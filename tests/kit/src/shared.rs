@@ -41,6 +41,8 @@ impl ZooKeeper {
 }
 
 fn attach_or_start(variable: &str, builder: Builder) -> ZooKeeper {
+    // Unrelated tests would compete for the connections.
+    let builder = builder.unlimited_connections();
     let server = install::given(variable).map_or_else(|| builder.start(), |value| attach(&value));
     server.unwrap_or_else(|error| panic!("{error}"))
 }
