@@ -64,3 +64,16 @@ proxied('a function whose callback has seen the loss acquires its lock again', a
     assert((await lock.run(({ token }) => token, { timeout: TIMEOUT })) > guard.token)
   })
 })
+
+proxied('a leader leads again until its own function asks', async ({ client, proxy }) => {
+  const own = await client(SHORT_SESSION)
+  const election = own.election('/leader')
+  const askFromTimer = () => new Promise((resolve) => setTimeout(() => resolve(election.isLeader)))
+  const answers: unknown[] = []
+  await election.run(async () => {
+    if (answers.length > 0) return
+    await lapse(own, proxy, async () => answers.push(await askFromTimer()))
+    answers.push(await askFromTimer(), election.isLeader, await askFromTimer())
+  })
+  assert.deepEqual(answers, [false, true, false, false])
+})

@@ -223,3 +223,36 @@ def test_entering_a_bare_guard_again_after_a_seen_loss_is_warned(proxied, holder
         assert outer.node not in caplog.text
     kept.check()
     kept.release()
+
+
+def test_a_leader_leads_again_until_its_own_function_asks(proxied, holder):
+    election, ask, answers = holder.election("/leader"), threading.Event(), []
+    run = Background(lambda: election.run(lambda _: ask.wait() and answers.append(election.is_leader)))
+    assert eventually(lambda: election.is_leader)
+    with lapse(proxied, holder):
+        assert not election.is_leader
+    leads_again = election.is_leader
+    ask.set()
+    run.finish()
+    assert leads_again
+    assert answers == [False, True]
+
+
+def test_a_block_that_keeps_others_waiting_is_reported(proxied, holder, caplog):
+    with holder.mutex("/lock") as guard:
+        with lapse(proxied, holder):
+            assert not Background(lambda: guard.is_held).finish()
+        assert eventually(lambda: "other clients wait until that code ends" in caplog.text)
+
+
+def test_a_leader_that_returns_after_a_lapse_is_reported(proxied, holder, caplog):
+    def lead(_):
+        with lapse(proxied, holder):
+            pass
+
+    holder.election("/undisturbed").run(lambda _: None)
+    holder.election("/leader").run(lead)
+    assert eventually(
+        lambda: any("leaves the election" in line and "/leader" in line for line in caplog.messages)
+    )
+    assert "/undisturbed" not in caplog.text

@@ -6,13 +6,14 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from conftest import TIMEOUT, Sandbox, eventually
+import zkcoord
+from conftest import SHORT_SESSION_TIMEOUT, TIMEOUT, Sandbox, eventually
 from documents import blocks, noted
 from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
 from zkcoord_testkit import Kit, ZooKeeper
 
-BEFORE, AFTER, EXITING_LEADER = blocks("migration")
+BEFORE, AFTER, EXITING_LEADER, LATCH = blocks("migration")
 ORDERS = 30
 # The functions that the page leaves to the reader. Creating a directory fails if another host is shipping too.
 APPLICATION = """
@@ -98,3 +99,35 @@ def test_the_command_keeps_the_directory_of_a_kazoo_lock(sandbox: Sandbox) -> No
     finally:
         kazoo.stop()
         kazoo.close()
+
+
+@pytest.mark.slow
+def test_a_ported_latch_leads_again_after_a_restart_and_an_expiry(kit):
+    with (
+        kit.zookeeper() as server,
+        zkcoord.connect(server.hosts, session_timeout=SHORT_SESSION_TIMEOUT) as client,
+    ):
+        reminders = []
+
+        def await_leadership(leads):
+            assert eventually(lambda: names["election"].is_leader == leads)
+
+        def ticks():
+            await_leadership(True)
+            yield "first"
+            server.kill(0)
+            await_leadership(False)
+            yield "outage"
+            server.start_node(0)
+            await_leadership(True)
+            yield "restarted"
+            token = names["election"].leader().token
+            server.expire(client.session_id)
+            assert eventually(lambda: (leader := names["election"].leader()) and leader.token > token)
+            await_leadership(True)
+            yield "expired"
+
+        names = {"client": client, "ticks": ticks, "send_reminders": lambda: reminders.append(names["tick"])}
+        exec(noted(LATCH), names)
+        assert reminders == ["first", "restarted", "expired"]
+        assert eventually(lambda: names["election"].leader() is None)

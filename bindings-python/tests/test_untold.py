@@ -76,10 +76,11 @@ def test_a_leader_stays_until_it_resigns_although_another_thread_has_seen_the_lo
     assert eventually(lambda: asking.is_leader and resigning.is_leader)
     restart(server, holder, lambda: asking.is_leader)
 
-    assert (asking.is_leader, resigning.is_leader) == (False, True)
+    assert (asking.is_leader, resigning.is_leader) == (True, True)
     for path, election in {"/asking": asking, "/resigning": resigning}.items():
         assert is_taken(holder, path)
-        election.leave()
+        assert election.resign()
+        assert not election.is_leader
         assert eventually(lambda path=path: not is_taken(holder, path))
     finish.set()
     assert [run.finish() for run in runs] == [None, None]
