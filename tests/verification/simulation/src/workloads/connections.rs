@@ -156,10 +156,15 @@ async fn restore(caller: &Caller, guard: &Guard) {
     let released = lock(caller, RELEASED).await;
     let backup =
         if chance(0.3) { Tree::default() } else { world::observe(|ensemble| ensemble.tree().clone()) };
+    // The zxid of a delete is a guess, which another write in flight can take. If the backup has that write, the release leaves no
+    // evidence of the restore.
+    let mut may_lack_evidence =
+        backup.nodes().values().any(|node| node.stat.mzxid.max(node.stat.pzxid) as u64 > released.token());
     caller.expect("release", released.release()).await;
     let ids = client.counter(IDS).block(10);
     if chance(0.5) {
         caller.expect("next", ids.next()).await;
+        may_lack_evidence = false;
     }
     world::note("the ensemble is restored");
     world::ensemble(|ensemble| ensemble.restore(&backup));
@@ -183,6 +188,9 @@ async fn restore(caller: &Caller, guard: &Guard) {
     sleep(4 * timeout + 5000).await;
 
     let is_connected = client.state().is_ok_and(|state| state == State::Connected);
+    if may_lack_evidence && is_connected && guard.is_held() {
+        return world::count("restores that left no evidence");
+    }
     check!(RestoreIsNoticed, is_connected && !guard.is_held(), "{:?}", client.state());
     let tried = client.mutex(RELEASED).try_acquire().await;
     check!(RestoreRevivesNoLock, matches!(tried, Ok(Some(_))), "{tried:?}");

@@ -116,6 +116,12 @@ async fn late_handshakes(caller: &Caller, guard: &Guard) {
     reconnect(caller).await;
     if plan.balancer.is_some() {
         sleep(2 * timeout).await;
+    } else {
+        // Two abandoned handshakes can end a connection each. Add two back-offs, a head start for each address, and the last connect.
+        let needed = 2 * delay + 250 * (2 + plan.servers.servers as u64) + 10 * plan.round_trip();
+        if needed > timeout {
+            sleep(needed - timeout).await;
+        }
     }
     let settled = world::now();
     sleep(timeout).await;
