@@ -121,9 +121,9 @@ def test_a_ported_latch_leads_again_after_a_restart_and_an_expiry(kit):
             server.start_node(0)
             await_leadership(True)
             yield "restarted"
-            token = names["election"].leader().token
+            node = names["election"].leader().node
             server.expire(client.session_id)
-            assert eventually(lambda: (leader := names["election"].leader()) and leader.token > token)
+            assert eventually(lambda: (leader := names["election"].leader()) and leader.node != node)
             await_leadership(True)
             yield "expired"
 
