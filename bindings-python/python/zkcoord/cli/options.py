@@ -13,7 +13,7 @@ from typing import NoReturn, TypeAlias
 
 import zkcoord
 from zkcoord import diagnostics
-from zkcoord.cli import secret
+from zkcoord.cli import flock, secret
 from zkcoord.cli.console import Console, flush_results
 from zkcoord.client import Client
 from zkcoord.sasl import Sasl
@@ -216,7 +216,7 @@ def parse(parser: Parser, arguments: Sequence[str]) -> argparse.Namespace:
         raise UsageError(
             usage, parser.prog, "the following arguments are required: COMMAND; see zkcoord --help"
         )
-    actions = next((each.choices for each in parsed.parser.arguments() if each.dest == "action"), ())
+    actions = next((each.choices or () for each in parsed.parser.arguments() if each.dest == "action"), ())
     if unknown and unknown[0] in actions and words.count(parsed.path) == words.count(unknown[0]) == 1:
         # In Python 3.11, argparse stops looking for the action at an option that follows PATH.
         words.remove(parsed.path)
@@ -231,8 +231,12 @@ def parse(parser: Parser, arguments: Sequence[str]) -> argparse.Namespace:
     if unknown:
         advice = "; put -- before the command to run" if parsed.takes_command and command is None else ""
         if unknown[0].startswith("-"):
+            option = unknown[0].partition("=")[0]
+            if parsed.takes_command:
+                available = {name for each in parsed.parser.arguments() for name in each.option_strings}
+                advice += flock.advice(option, available)
             # Its value was taken for the next argument, so the others are not to blame.
-            parsed.parser.error(f"there is no option {unknown[0].partition('=')[0]}{advice}")
+            parsed.parser.error(f"there is no option {option}{advice}")
         if has_secret:
             parsed.parser.error(f"too many arguments; quote a password that has blanks{advice}")
         parsed.parser.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
