@@ -26,7 +26,7 @@ _EPILOG = """\
 examples:
   zkcoord lock /locks/report -- ./make-report --daily
   zkcoord lock --timeout 60 /locks/report -- sh -c './publish --fence "$ZKCOORD_TOKEN"'
-  zkcoord lock --try /locks/report -- ./make-report || [ $? -eq 75 ]   # skip it if the lock is held
+  zkcoord lock --skip-ok /locks/report -- ./make-report                # skip it if the lock is held
   zkcoord lock --permits 3 /limits/downloads -- ./download             # at most three at a time
   zkcoord lock --shared /locks/catalogue -- ./look-up                  # other readers may hold it too
   zkcoord lock --max-hold 1h /locks/report -- ./make-report            # stop it if it hangs
@@ -59,6 +59,11 @@ def add_to(commands: options.Commands) -> None:
     )
     waiting.add_argument(
         "--try", dest="timeout", action="store_const", const=0.0, help="do not wait; same as --timeout 0"
+    )
+    parser.add_argument(
+        "--skip-ok",
+        action="store_true",
+        help="exit silently with 0 if others hold the lock; waits only with --timeout",
     )
     kind = parser.add_mutually_exclusive_group()
     kind.add_argument("--shared", action="store_true", help="take a read lock, shared with other readers")
@@ -97,13 +102,21 @@ def run(given: argparse.Namespace, out: Console) -> int:
         raise InvalidArgument(f"--take {given.take}: must be at most {given.permits or 1}, see --permits")
     if given.max_hold == 0:
         raise InvalidArgument("--max-hold 0: must be more than 0")
+    if given.skip_ok and given.timeout is None:
+        given.timeout = 0.0
     deadline = None if given.timeout is None else time.monotonic() + given.timeout
     with options.connect(given, within=given.timeout) as client:
         locked = command.LockedCommand(given, out, client)
         _check_kind(given, out, client, command.time_left(client, deadline))
-        guard = _acquire(given, out, client, deadline)
-        if guard is None:
-            return exit_codes.TIMED_OUT
+        try:
+            guard = _acquire(given, out, client, deadline)
+        except AcquireTimeout as error:
+            # An outage remains an error, because it may keep every host from running the command.
+            if not given.skip_ok or error.unreachable:
+                raise
+            if out.json or given.verbose:
+                out.event("skipped", f"{given.path} is held by others", why="held")
+            return exit_codes.OK
         with guard:
             return locked.run(guard, given.max_hold).code
 
@@ -125,7 +138,7 @@ def _check_kind(given: argparse.Namespace, out: Console, client: Client, timeout
         out.event("warning", text, message=text)
 
 
-def _acquire(given: argparse.Namespace, out: Console, client: Client, deadline: float | None) -> Guard | None:
+def _acquire(given: argparse.Namespace, out: Console, client: Client, deadline: float | None) -> Guard:
     acquire: Callable[..., Guard]
     try_acquire: Callable[[], Guard | None]
     if given.permits:
@@ -142,11 +155,7 @@ def _acquire(given: argparse.Namespace, out: Console, client: Client, deadline: 
     if given.timeout == 0:
         guard = try_acquire()
         if guard is None:
-            out.error(AcquireTimeout.code, f"{given.path} is held by others, and --try does not wait")
+            raise AcquireTimeout(f"{given.path} is held by others, and --try does not wait")
         return guard
-    try:
-        with Progress(given, out, client):
-            return acquire(timeout=None if deadline is None else max(0.0, deadline - time.monotonic()))
-    except AcquireTimeout as error:
-        out.error(error.code, str(error))
-        return None
+    with Progress(given, out, client):
+        return acquire(timeout=None if deadline is None else max(0.0, deadline - time.monotonic()))
