@@ -2,7 +2,7 @@
 
 Each command has its own module here. They share ``options.py`` (arguments, and the client made from them),
 ``kinds.py`` (what is at a path), ``console.py`` (output),
-``exit_codes.py`` and ``interruption.py`` (Ctrl-C and similar signals).
+``exit_codes.py``, and ``interruption.py`` and ``keyboard.py`` (Ctrl-C and similar signals).
 """
 
 from __future__ import annotations
@@ -19,6 +19,7 @@ from zkcoord.cli import (
     elect,
     exit_codes,
     inspect,
+    keyboard,
     limit,
     lock,
     ls,
@@ -67,6 +68,11 @@ For the full list, see docs/cli.md.
 def main(arguments: Sequence[str] | None = None) -> int:
     """Runs one command, by default that of this process's arguments, and returns the exit code."""
     streams.repair()
+    # A program that passes arguments has more to do, so its process must survive Ctrl-C.
+    return keyboard.run(lambda: _run(sys.argv[1:])) if arguments is None else _run(arguments)
+
+
+def _run(arguments: Sequence[str]) -> int:
     parser = options.parser(_DESCRIPTION, _EPILOG)
     commands = parser.add_subparsers(title="commands", metavar="COMMAND")
     for command in (
@@ -88,7 +94,6 @@ def main(arguments: Sequence[str] | None = None) -> int:
         command.add_to(commands)
     completions.add_to(commands, parser)
     manual.add_to(commands, parser)
-    arguments = sys.argv[1:] if arguments is None else arguments
     out = console.Console(json=options.wants_json(arguments))
     try:
         parsed = options.parse(parser, arguments)

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
-_JOB_CONTROL_STOPS = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
+JOB_CONTROL_STOPS: tuple[int, ...] = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
 
 
@@ -74,14 +74,14 @@ class ProcessGroup:
         members = dict(_members(self.id))
         return bool(members) and not any(members.values()) and members == dict(_members(self.id))
 
-    def is_suspended(self) -> bool:
-        """Returns whether job control, such as Ctrl-Z, has stopped the command or, after its end, what it has left."""
+    def stop_signal(self) -> int | None:
+        """Returns the signal by which job control has stopped the command or, after its end, what it has left."""
         which = os.P_PID if self.code is None else os.P_PGID
         try:
             stopped = os.waitid(which, self.id, os.WSTOPPED | os.WNOHANG | os.WNOWAIT)
         except ChildProcessError:
-            return False
-        return stopped is not None and stopped.si_status in _JOB_CONTROL_STOPS
+            return None
+        return stopped.si_status if stopped and stopped.si_status in JOB_CONTROL_STOPS else None
 
     def _has_our_child(self) -> bool:
         try:

@@ -27,14 +27,20 @@ SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM interrupt a
 wait without leaving a node behind.
 
 The command runs in its own process group, in the foreground if zkcoord was.
+Beside a pager, or after & in a script, it gets the foreground only when it
+reads or configures the terminal.
 
 - SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH,
   SIGTSTP and SIGCONT are forwarded to the group. The first four are followed
   by SIGCONT, so that stopped processes handle them, but not by SIGKILL: a
   process that ignores them keeps the lock.
-- Ctrl-Z suspends zkcoord and the whole group, including processes that ignore
-  it, and they resume together. A suspension longer than a fifth of the
-  session timeout puts the lock at risk.
+- After Ctrl-C, unless the command succeeds, zkcoord releases the lock, passes
+  SIGINT to the calling script and dies of it, so that the script ends. A
+  SIGINT that is sent to zkcoord alone gives an exit code, usually 130.
+- If Ctrl-Z, SIGTTIN or SIGTTOU suspends the command, it suspends zkcoord and
+  the whole group, including processes that ignore it, and they resume
+  together. A suspension longer than a fifth of the session timeout puts the
+  lock at risk.
 - If zkcoord is killed, so is the group.
 
 After a signal or a loss, zkcoord keeps the lock until the whole group has
@@ -153,6 +159,8 @@ to the command:
   {"event": "waiting", "place": 3, "holders": [{"identity": "web-2:4711",
    "seconds": 12.0}]}
       lock: the queue has changed. place is null while no server responds
+  {"event": "skipped", "why": "held"}
+      lock --skip-ok: others hold the lock
   {"event": "leader", "identity": "web-2:4711"}
       elect: the current leader, then each new one; null if there is none
   {"event": "skipped", "why": "done", "by": "web-2:4711", "since":

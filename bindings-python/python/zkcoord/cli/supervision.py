@@ -1,8 +1,9 @@
 """Runs a command under a guard, such that neither a signal nor a loss lets its work outlive the lock.
 
-1. The command gets its own process group, so that its child processes can be signalled with it. If we are in the
-   terminal's foreground, the group takes our place. A watchdog kills the group if we are killed.
-2. Signals sent to us are forwarded to the group. If it stops, as by Ctrl-Z, we stop too; when we continue, it does.
+1. The command gets its own process group, so that its child processes can be signalled with it. A watchdog kills
+   the group if we are killed.
+2. Signals sent to us are forwarded to the group. We share the terminal with it, and stop and continue together
+   (``job_control.py``).
 3. While servers answer, the guard's lease stays long. When only the grace and a margin are left of it, the group gets
    SIGTERM. If the servers answer again after that, nothing else happens.
 4. When only the margin is left, the group gets SIGKILL: nobody else can hold the lock yet.
@@ -27,6 +28,7 @@ from dataclasses import dataclass
 
 from zkcoord.cli import exit_codes, program
 from zkcoord.cli.console import Console
+from zkcoord.cli.job_control import JobControl
 from zkcoord.cli.process_group import ProcessGroup
 from zkcoord.cli.terminal import Terminal
 from zkcoord.cli.wakeups import Wakeups
@@ -52,7 +54,7 @@ class Ended:
     Attributes:
         code: The exit code, that of the command if it ended by itself.
         for_the_lock: ``True`` if the command was told to end because the lock was lost, or about to be.
-        on_request: ``True`` if this process got a signal that asks the command to end.
+        on_request: ``True`` if the command was asked to end, by Ctrl-C or by a signal to this process.
     """
 
     code: int
@@ -112,46 +114,53 @@ class Supervisor:
             try:
                 opened.callback((wakeups := Wakeups(guard)).close)
                 opened.callback((terminal := Terminal()).close)
-                group = _start(command, environment, opened)
+                opened.callback((job := JobControl(terminal, wakeups)).close)
+                group = _start(command, environment, job, opened)
             except OSError as error:
                 raise program.failure(command[0], error) from error
             after_exception = opened.enter_context(ExitStack())
             after_exception.callback(group.signal, signal.SIGKILL)
-            terminal.give_foreground(group.id)
-            # It may have used the terminal before it got the foreground, and been stopped.
-            group.signal(signal.SIGCONT)
-            supervised = _SupervisedCommand(group, guard, terminal, reports, self._rules, max_hold)
+            supervised = _SupervisedCommand(group, guard, job, reports, self._rules, max_hold)
             code = supervised.wait(wakeups)
             after_exception.pop_all()
-            terminal.take_foreground(group.id)
+            job.finish(group)
         lost = guard.lost.is_set()
         if code < 0:
             code = exit_codes.of_signal(-code)
         elif code == 0 and (lost or supervised.was_cut_short):
             code = exit_codes.LOST
-        return Ended(code, lost or supervised.was_terminated, wakeups.asked_to_end)
+        return Ended(code, lost or supervised.was_terminated, wakeups.asked_to_end or job.was_interrupted)
 
 
-def _start(command: list[str], environment: Mapping[str, str], opened: ExitStack) -> ProcessGroup:
+def _start(
+    command: list[str], environment: Mapping[str, str], job: JobControl, opened: ExitStack
+) -> ProcessGroup:
     """Starts the command under a watchdog, which ends with ``opened``."""
     try:
         # A watchdog knows one group, so each attempt has its own.
         with ExitStack() as attempt:
             attempt.callback((watchdog := Watchdog()).stop)
-            group = ProcessGroup(command, environment, prepare=watchdog.guard_own_group)
+
+            def prepare() -> None:
+                watchdog.guard_own_group()
+                job.prepare_command()
+
+            group = ProcessGroup(command, environment, prepare)
             opened.push(attempt.pop_all())
             return group
     except OSError as error:
+        job.undo_prepare()
         if error.errno != errno.ENOEXEC or (script := program.through_shell(command)) is None:
             raise
-    return _start(script, environment, opened)
+    return _start(script, environment, job, opened)
 
 
 class _Reports(ThreadPoolExecutor):
     """Prints events in order on another thread, because a stderr that nobody reads must not delay SIGKILL."""
 
     def __init__(self, out: Console) -> None:
-        super().__init__(max_workers=1)
+        # With SIGTTOU blocked, the thread can write while the command has the foreground, even after `stty tostop`.
+        super().__init__(1, initializer=lambda: signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTTOU]))
         self._out = out
 
     def event(self, kind: str, text: str, **details: object) -> None:
@@ -172,20 +181,19 @@ class _SupervisedCommand:
         self,
         group: ProcessGroup,
         guard: Guard,
-        terminal: Terminal,
+        job: JobControl,
         out: _Reports,
         rules: _Rules,
         max_hold: float | None,
     ) -> None:
         self._group = group
         self._guard = guard
-        self._terminal = terminal
+        self._job = job
         self._out = out
         self._rules = rules
         self._lease_end = _now() + guard.lease_remaining
         self._hold_end = _now() + (max_hold or math.inf)
         self._terminated: float | None = None
-        self._suspended: float | None = None
         self._got_sigterm = False
         self._was_disturbed = False
         self._killed = False
@@ -195,7 +203,7 @@ class _SupervisedCommand:
     def wait(self, wakeups: Wakeups) -> int:
         """Supervises the group (step 6). Returns the exit code of the command, or a negative signal number."""
         while (code := self._group.code) is None:
-            self._supervise(wakeups, longest=None if self._suspended is None else _POLL)
+            self._supervise(wakeups, longest=self._job.pause)
         self._check_lease()
         # Ctrl-C goes straight to the group. A script that handles it tells of that by its exit code.
         is_signalled = code < 0 or code in map(exit_codes.of_signal, _WAKING)
@@ -215,12 +223,15 @@ class _SupervisedCommand:
     def _supervise(self, wakeups: Wakeups, longest: float | None) -> None:
         """Waits for the next event, for at most ``longest`` seconds, and handles it."""
         pauses = [pause for pause in (self._check_lease(), longest) if pause is not None]
-        for number in wakeups.wait(min(pauses, default=None)):
+        for number in wakeups.wait(min(pauses, default=None), self._job.reports):
             # We may have been stopped: check the lock before the command continues.
             self._check_lease()
-            self._send(number)
+            if forwarded := self._job.translate(number, self._group):
+                self._send(forwarded)
         self._group.reap()
-        self._stop_with_command()
+        if not self._killed and self._job.stop_with(self._group):
+            self._check_lease()
+            self._job.resume(self._group)
 
     def _send(self, number: int) -> None:
         self._got_sigterm |= number == signal.SIGTERM
@@ -272,23 +283,6 @@ class _SupervisedCommand:
             why = "no server answers"
             text = f"{why}, the lock is about to be lost: the command gets SIGTERM"
             self._out.event("losing", text, why=why)
-
-    def _stop_with_command(self) -> None:
-        """Stops this process if the command was stopped, as the shell expects, until it is continued."""
-        if self._killed or not self._group.is_suspended():
-            self._suspended = None
-        elif self._suspended is None:
-            # Other processes of the group get a moment to restore the terminal and to stop by themselves.
-            self._suspended = _now()
-        elif _now() >= self._suspended + _POLL:
-            self._suspended = None
-            # The lock lapses while we are stopped, so a process that ignores Ctrl-Z must not work on.
-            self._group.signal(signal.SIGSTOP)
-            self._terminal.take_foreground(self._group.id)
-            os.kill(os.getpid(), signal.SIGSTOP)
-            self._check_lease()
-            self._terminal.give_foreground(self._group.id)
-            self._group.signal(signal.SIGCONT)
 
 
 def _now() -> float:

@@ -1,10 +1,14 @@
-"""The terminal whose foreground the command's process group takes over, so that it gets the keys and Ctrl-C."""
+"""The controlling terminal. Only the process group in its foreground can read it, and gets Ctrl-C and Ctrl-Z."""
 
 from __future__ import annotations
 
 import os
 import signal
+import sys
 from contextlib import suppress
+
+if sys.platform != "win32":
+    import termios
 
 
 class Terminal:
@@ -15,22 +19,30 @@ class Terminal:
             self._file: int | None = os.open("/dev/tty", os.O_RDWR | os.O_NOCTTY)
         except OSError:
             self._file = None
-        self._own_group = os.getpgrp()
 
-    def give_foreground(self, group: int) -> None:
-        """Puts the group into the foreground, if this process is there."""
-        self._pass_foreground(self._own_group, group)
-
-    def take_foreground(self, group: int) -> None:
-        """Takes the foreground back, if the group still has it."""
-        self._pass_foreground(group, self._own_group)
-
-    def _pass_foreground(self, holder: int, receiver: int) -> None:
+    def foreground(self) -> int | None:
+        """Returns the process group in the foreground, or ``None`` without a terminal."""
         with suppress(OSError):  # the terminal has hung up
-            if self._file is not None and os.tcgetpgrp(self._file) == holder:
-                # Without this a process in the background is stopped for writing, and for taking the foreground back.
-                signal.signal(signal.SIGTTOU, signal.SIG_IGN)
+            if self._file is not None:
+                return os.tcgetpgrp(self._file)
+        return None
+
+    def is_reconfigured(self) -> bool:
+        """Returns whether a program, such as a pager or a password prompt, has turned off line editing or echo."""
+        usual = termios.ICANON | termios.ECHO
+        with suppress(termios.error):  # the terminal has hung up
+            return self._file is not None and termios.tcgetattr(self._file)[3] & usual != usual
+        return False
+
+    def pass_foreground(self, holder: int, receiver: int) -> bool:
+        """Moves the foreground to ``receiver`` if ``holder`` has it. Returns whether ``receiver`` has it now."""
+        if self._file is not None and self.foreground() == holder:
+            # Unless SIGTTOU is blocked, a call from the background stops the caller's whole group.
+            mask = signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTTOU])
+            with suppress(OSError):  # the terminal has hung up, or the receiver is gone
                 os.tcsetpgrp(self._file, receiver)
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        return self.foreground() == receiver
 
     def close(self) -> None:
         """Closes the terminal."""

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import selectors
 import signal
 import socket
+import time
 from contextlib import suppress
 
 from zkcoord.guard import Guard
@@ -19,12 +21,16 @@ _FORWARDED = (
     signal.SIGALRM,
     signal.SIGWINCH,
     signal.SIGTSTP,
+    signal.SIGTTIN,
+    signal.SIGTTOU,
     signal.SIGCONT,
 )
 # Signals that ask the command to end. SIGHUP and the others may mean anything to it.
 _ENDING = (signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
 # The wake-up for the loss of the lock, among the numbers of signals.
 _LOSS = b"\0"
+# The seconds within which the handler of SIGCONT runs after a stop. Another thread may receive the signal.
+_HANDLER_DELAY = 1.0
 
 
 class Wakeups:
@@ -47,14 +53,18 @@ class Wakeups:
         self._before = {number: old for number, old in before.items() if old is not signal.SIG_IGN}
         # If this one were ignored, the kernel would discard the exit code of the command.
         self._before[signal.SIGCHLD] = signal.getsignal(signal.SIGCHLD)
+        self._before[signal.SIGCONT] = before[signal.SIGCONT]  # suspend() relies on its handler
+        self._was_continued = False
         for number in self._before:
-            signal.signal(number, lambda *_: None)
+            signal.signal(number, self._handle)
         guard.on_lost(self._notify_loss)
 
-    def wait(self, seconds: float | None) -> list[int]:
-        """Waits for a wake-up, for at most that many seconds. Returns the signals to forward."""
+    def wait(self, seconds: float | None, other: socket.socket | None = None) -> list[int]:
+        """Waits for a wake-up or for data on ``other``, for at most ``seconds``. Returns the signals to forward."""
         with selectors.PollSelector() as selector:
             selector.register(self._reader, selectors.EVENT_READ)
+            if other is not None:
+                selector.register(other, selectors.EVENT_READ)
             # poll() takes milliseconds in 32 bits, and callers tolerate an early wake-up.
             selector.select(None if seconds is None else min(seconds, 86_400))
         with suppress(BlockingIOError):
@@ -62,6 +72,19 @@ class Wakeups:
             self.asked_to_end |= any(number in _ENDING for number in received)
             return [number for number in received if number in _FORWARDED]
         return []
+
+    def suspend(self, number: int, *, whole_group: bool) -> None:
+        """Stops this process or its whole group with a signal of job control, and returns when it is continued."""
+        handler = signal.signal(number, signal.SIG_DFL)
+        self._was_continued = False
+        os.kill(0 if whole_group else os.getpid(), number)
+        deadline = time.monotonic() + _HANDLER_DELAY
+        while not self._was_continued and time.monotonic() < deadline:
+            time.sleep(0.01)
+        signal.signal(number, handler)
+        if not self._was_continued:
+            # The kernel discards the signal in a group without a shell. A stopped command must not keep the lock.
+            os.kill(os.getpid(), signal.SIGSTOP)
 
     def close(self) -> None:
         """Restores the previous signal handlers."""
@@ -71,6 +94,10 @@ class Wakeups:
         self.wait(0)  # for signals that came after the end of the command
         self._reader.close()
         self._writer.close()
+
+    def _handle(self, number: int, _frame: object) -> None:
+        if number == signal.SIGCONT:
+            self._was_continued = True
 
     def _notify_loss(self) -> None:
         with suppress(OSError):  # closed, or full of other wake-ups

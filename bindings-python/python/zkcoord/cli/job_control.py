@@ -1,0 +1,164 @@
+"""Makes the command's process group and our own act as one job of the shell.
+
+The command needs its own group, so that all its processes can be killed. Our group may also contain a calling script
+and the rest of a pipeline. Only one of the two groups can be in the terminal's foreground.
+
+1. The command starts in the foreground if we are there, unless a pager or the calling script needs it. Step 2 alone
+   would not do: some programs, such as openssl, catch its signals and fail.
+2. A group that uses the terminal from the background gets SIGTTIN or SIGTTOU. If the other group has the foreground,
+   they swap, and the stopped processes continue.
+3. Any other stop applies to both groups. The command always stops first, because the lock lapses while we are stopped.
+4. If the command gets Ctrl-C in place of our group, ``keyboard.py`` relays it.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import stat
+import time
+from contextlib import suppress
+
+from zkcoord.cli import keyboard
+from zkcoord.cli.process_group import JOB_CONTROL_STOPS, ProcessGroup
+from zkcoord.cli.signal_monitor import SignalMonitor
+from zkcoord.cli.terminal import Terminal
+from zkcoord.cli.wakeups import Wakeups
+
+_KEYS: set[int] = {signal.SIGINT, signal.SIGQUIT}
+_TERMINAL_ACCESS: set[int] = {signal.SIGTTIN, signal.SIGTTOU}
+# The seconds in which processes that handle a stop signal can restore the terminal and stop by themselves.
+_TIME_TO_STOP = 0.1
+
+
+class JobControl:
+    """The foreground and the stops of one command. Make it before the command starts.
+
+    Attributes:
+        was_interrupted: ``True`` if the terminal has sent SIGINT or SIGQUIT straight to the command.
+    """
+
+    def __init__(self, terminal: Terminal, wakeups: Wakeups) -> None:
+        self._terminal = terminal
+        self._wakeups = wakeups
+        self._own_group = os.getpgrp()
+        self._monitor = None if terminal.foreground() is None else SignalMonitor(_KEYS | _TERMINAL_ACCESS)
+        # A command that inherits an ignored SIGTTIN, as in $(...) at a prompt, cannot ask for the foreground later.
+        self._prefers_command = _is_ignored(signal.SIGTTIN) or not _is_needed_by_others(terminal)
+        self._forwarded: set[int] = set()
+        # The stop signals that we and the monitor have received since the job last continued.
+        self._own_stop: int | None = None
+        self._reported_stop: int | None = None
+        self._stopping_since: float | None = None
+        self.was_interrupted: bool = False
+
+    @property
+    def reports(self) -> socket.socket | None:
+        """A socket that becomes readable when :meth:`stop_with` has something to do."""
+        return self._monitor.socket if self._monitor else None
+
+    @property
+    def pause(self) -> float | None:
+        """The seconds after which :meth:`stop_with` must be called again."""
+        return None if self._stopping_since is None else _TIME_TO_STOP
+
+    def prepare_command(self) -> None:
+        """Performs step 1. The new process calls this before it runs the command."""
+        if self._monitor:
+            self._monitor.join_own_group()
+            self._offer_foreground(os.getpgrp())
+
+    def undo_prepare(self) -> None:
+        """Takes the foreground back from a process that could not run the command."""
+        if self._monitor:
+            self._terminal.pass_foreground(self._monitor.group(), self._own_group)
+
+    def translate(self, number: int, group: ProcessGroup) -> int | None:
+        """Handles a signal to this process, and returns the one to send to the command."""
+        if number in _TERMINAL_ACCESS:
+            self._prefers_command = False
+            # A calling script has stopped too. Its shell is taking the terminal, and we must not race with that.
+            if not _shares_group_with_parent() and self._terminal.pass_foreground(group.id, self._own_group):
+                os.killpg(self._own_group, signal.SIGCONT)
+                return None
+        if number in JOB_CONTROL_STOPS:
+            self._own_stop = number
+            return signal.SIGTSTP  # the other two would look like the command's request for the terminal
+        if number == signal.SIGCONT:
+            self._own_stop = self._reported_stop = None
+        self._forwarded.add(number)
+        return number
+
+    def stop_with(self, group: ProcessGroup) -> bool:
+        """Performs steps 2 and 3 if the command has stopped. Returns ``True`` once it is time to :meth:`resume` it."""
+        self._read_reports(group)
+        if (number := group.stop_signal() or self._reported_stop) is None:
+            self._stopping_since = None
+            return False
+        self._stopping_since = self._stopping_since or time.monotonic()
+        if time.monotonic() < self._stopping_since + _TIME_TO_STOP:
+            return False
+        foreground = self._terminal.foreground()
+        wants_terminal = number in _TERMINAL_ACCESS and foreground is not None
+        if wants_terminal and foreground in (self._own_group, group.id):
+            self._prefers_command = True
+            return True
+        group.signal(signal.SIGSTOP)  # for processes that ignore Ctrl-Z
+        self._terminal.pass_foreground(group.id, self._own_group)
+        # The shell waits for the calling script and the whole pipeline, so they need the terminal's signal too.
+        was_missed = self._own_stop is None and (wants_terminal or foreground == group.id)
+        self._wakeups.suspend(self._own_stop or number, whole_group=was_missed)
+        return True
+
+    def resume(self, group: ProcessGroup) -> None:
+        """Continues the command."""
+        self._read_reports(group)
+        self._own_stop = self._reported_stop = self._stopping_since = None
+        self._offer_foreground(group.id)
+        group.signal(signal.SIGCONT)
+
+    def finish(self, group: ProcessGroup) -> None:
+        """Takes the foreground back, and continues the processes that have just been stopped for lack of it."""
+        self._read_reports(group)
+        has_foreground = self._terminal.pass_foreground(group.id, self._own_group)
+        if has_foreground and _TERMINAL_ACCESS.intersection(self._wakeups.wait(0)):
+            os.killpg(self._own_group, signal.SIGCONT)
+
+    def close(self) -> None:
+        """Ends the monitor."""
+        if self._monitor:
+            self._monitor.stop()
+
+    def _offer_foreground(self, group: int) -> None:
+        if self._prefers_command:
+            self._terminal.pass_foreground(self._own_group, group)
+
+    def _read_reports(self, group: ProcessGroup) -> None:
+        if self._monitor is None:
+            return
+        # The monitor ends with the command, or else the group would never be gone.
+        numbers = self._monitor.read() if group.code is None else self._monitor.stop()
+        self._reported_stop = min(numbers & _TERMINAL_ACCESS, default=self._reported_stop)
+        if (keys := (numbers & _KEYS) - self._forwarded) and self._terminal.foreground() == group.id:
+            self.was_interrupted |= not all(map(_is_ignored, keys))
+            keyboard.relay_at_exit(keys)
+
+
+def _is_needed_by_others(terminal: Terminal) -> bool:
+    """Returns whether our pipeline uses the terminal, or a script has started us with ``&`` and goes on."""
+    modes = (os.fstat(number).st_mode for number in (0, 1, 2))
+    is_piped = any(stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode) for mode in modes)
+    # POSIX has a script start its background commands with SIGINT ignored, and with /dev/null as stdin.
+    is_asynchronous = _is_ignored(signal.SIGINT) and not os.isatty(0)
+    return is_asynchronous or (is_piped and terminal.is_reconfigured())
+
+
+def _shares_group_with_parent() -> bool:
+    with suppress(OSError):  # the parent has just exited
+        return os.getpgid(os.getppid()) == os.getpgrp()
+    return False
+
+
+def _is_ignored(number: int) -> bool:
+    return signal.getsignal(number) is signal.SIG_IGN

@@ -1,0 +1,84 @@
+"""A helper process that reports the signals sent to a whole process group, which is how a terminal sends them."""
+
+from __future__ import annotations
+
+import os
+import signal
+import socket
+import subprocess
+import sys
+from collections.abc import Iterable
+from contextlib import suppress
+
+# Its stdin is a socket. It writes a byte for each signal, joins each group that it reads, and exits at end of file.
+_PROGRAM = """# zkcoord-signal-monitor
+import os, select, signal, sys
+os.set_blocking(0, False)
+signal.set_wakeup_fd(0)
+for number in map(int, sys.argv[1:]):
+    signal.signal(number, lambda *_: None)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, [number])
+while select.select([0], [], []) and (group := os.read(0, 32)):
+    os.setpgid(0, int(group))
+    os.write(0, bytes(1))
+"""
+
+
+class SignalMonitor:
+    """Starts the helper in this process's group.
+
+    Attributes:
+        socket: Becomes readable when there are signals to :meth:`read`. ``None`` once the helper has exited.
+    """
+
+    def __init__(self, numbers: Iterable[int]) -> None:
+        ours, theirs = socket.socketpair()
+        # The helper inherits the mask, so it misses no signal while it starts, and survives all others.
+        mask = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+        try:
+            self._process = subprocess.Popen(
+                [sys.executable, "-S", "-P", "-c", _PROGRAM, *map(str, numbers)],
+                stdin=theirs.fileno(),
+                stdout=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+            )
+        except OSError:
+            ours.close()
+            raise
+        finally:
+            theirs.close()
+            signal.pthread_sigmask(signal.SIG_SETMASK, mask)
+        self.socket: socket.socket | None = ours
+
+    def join_own_group(self) -> None:
+        """Moves the helper into the caller's group, and waits until it is there."""
+        assert self.socket is not None
+        with suppress(ConnectionError):  # it was killed
+            self.socket.send(b"%d" % os.getpgrp(), getattr(socket, "MSG_NOSIGNAL", 0))
+            while any(self.socket.recv(1)):
+                pass  # a signal to its previous group
+
+    def group(self) -> int:
+        """Returns the helper's process group."""
+        return os.getpgid(self._process.pid)
+
+    def read(self) -> set[int]:
+        """Returns the signals since the last call, without waiting."""
+        numbers: set[int] = set()
+        if self.socket is not None:
+            with suppress(BlockingIOError):
+                with suppress(ConnectionError):
+                    while received := self.socket.recv(256, socket.MSG_DONTWAIT):
+                        numbers.update(received)
+                self.socket.close()
+                self.socket = None
+        return numbers
+
+    def stop(self) -> set[int]:
+        """Ends the helper, and returns all signals that have not been read."""
+        if self.socket is not None:
+            with suppress(OSError):  # it was killed
+                self.socket.shutdown(socket.SHUT_WR)
+        self._process.send_signal(signal.SIGCONT)  # its group may have been stopped
+        self._process.wait()
+        return self.read()
