@@ -61,7 +61,7 @@ NOT_AWAITED = {
 # Their argument fn may be async.
 TAKES_ASYNC_FUNCTION = {("MissGuard", "load"), ("Once", "run"), ("Election", "run")}
 
-CLASSES = sorted(set(aio.__all__) - AIO_CLASSES - {"connect"})
+CLASSES = sorted(set(aio.__all__) - AIO_CLASSES - {"connect", "locked"})
 
 
 def _members(of: type) -> dict[str, Any]:
@@ -137,8 +137,9 @@ def test_parameters_and_defaults_are_the_same(name: str) -> None:
         assert ours == theirs, f"{name}.{method}"
 
 
-def test_connect_has_the_same_parameters() -> None:
+def test_functions_have_the_same_parameters() -> None:
     assert _parameters(zkcoord.connect) == _parameters(aio.connect)
+    assert _parameters(zkcoord.locked) == _parameters(aio.locked)
 
 
 @pytest.mark.parametrize("name", CLASSES)

@@ -27,6 +27,7 @@ from zkcoord.contender import Contender, Queue
 from zkcoord.counter import Counter
 from zkcoord.counter_watch import CounterWatch
 from zkcoord.decision import Decision
+from zkcoord.decorator import locked
 from zkcoord.election import Election, LeaderWatch
 from zkcoord.errors import (
     AcquireTimeout,
@@ -151,6 +152,7 @@ __all__ = [
     "__version__",
     "connect",
     "key_path",
+    "locked",
     "shared_client",
 ]
 

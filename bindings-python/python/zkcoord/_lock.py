@@ -9,7 +9,7 @@ from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 from zkcoord import _zkcoord
 from zkcoord._block import Block
 from zkcoord._locked import Locked
-from zkcoord._operations import cooperative
+from zkcoord._operations import cooperative, lock_finder
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import LockAdvice
 from zkcoord._operations.spans import Subject, Traced
@@ -50,12 +50,14 @@ class Lock(LockAdvice, Block[Guard]):
         A function that calls itself, or another one with the same lock, needs a :class:`~zkcoord.ReentrantMutex`. With
         a plain mutex it would wait for itself.
 
+        In forked workers, or for a lock that depends on the arguments, use :func:`zkcoord.locked`.
+
         Example::
 
             @client.mutex("/locks/report").locked(timeout=5)
             def write_report() -> None: ...
         """
-        decorator = Locked(self.acquire, options, is_reentrant=self._is_reentrant())
+        decorator = Locked(lock_finder.fixed(self, options), options, is_reentrant=self._is_reentrant())
         return decorator(*fn) if fn else decorator
 
     def _is_reentrant(self) -> bool:

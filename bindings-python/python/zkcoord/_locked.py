@@ -9,8 +9,10 @@ from contextlib import AbstractContextManager, ExitStack, closing
 from typing import Any, ParamSpec, TypeGuard, TypeVar, cast
 
 from zkcoord import _arguments, _work
+from zkcoord._operations import lock_finder
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import DecoratorAdvice
+from zkcoord.errors import ForkedError
 from zkcoord.guard import Guard
 
 _P = ParamSpec("_P")
@@ -21,14 +23,18 @@ _NOT_REENTRANT = (
     "other work between two items; use a mutex"
 )
 _CONTEXT_MANAGER = "returned a context manager that has not run yet: write @contextmanager above the lock"
+_AFTER_FORK = "@zkcoord.locked(lambda *args, **kwargs: zkcoord.shared_client(hosts).mutex(path))"
 
 
 class Locked(DecoratorAdvice):
     """A decorator, which acquires a lock for each call of the function."""
 
-    def __init__(self, acquire: Callable[..., Guard], options: AcquireOptions, *, is_reentrant: bool) -> None:
-        inspect.signature(acquire).bind(**options)  # refuses options that this lock does not have
-        self._acquire, self._options, self._is_reentrant = acquire, options, is_reentrant
+    def __init__(
+        self, find_lock: Callable[..., Any], options: AcquireOptions, *, is_reentrant: bool = False
+    ) -> None:
+        self._find_lock, self._options = find_lock, options
+        # If the lock is known already, a generator function is refused before its first call.
+        self._is_reentrant = is_reentrant
 
     def __call__(self, fn: Callable[_P, _T]) -> Callable[_P, _T]:
         _work.blocking_function(fn)
@@ -38,12 +44,18 @@ class Locked(DecoratorAdvice):
             raise _arguments.invalid("fn", fn, _NOT_REENTRANT)
 
         def call(*arguments: _P.args, **keywords: _P.kwargs) -> Any:  # noqa: ANN401 - the result of fn
+            lock = self._find_lock(*arguments, **keywords)
+            if generates and lock._is_reentrant() and _work.is_generator(fn):
+                raise _arguments.invalid("fn", fn, _NOT_REENTRANT)
             with ExitStack() as held:
-                guard = self._acquire(**self._options)
+                try:
+                    guard: Guard = lock.acquire(**self._options)
+                except ForkedError as error:
+                    raise lock_finder.with_advice(error, _AFTER_FORK) from None
                 # A generator shares its consumer's context, so it counts as a block of that code.
                 held.enter_context(guard if generates else guard._start_function(can_stop=False))
                 result = fn(*arguments, **keywords)
-                if generates and not self._is_reentrant and _is_iterated_later(result):
+                if generates and not lock._is_reentrant() and _is_iterated_later(result):
                     items = _iterate(result, guard, held.pop_all())
                     next(items)  # from here on, closing or dropping it releases the lock
                     return items

@@ -25,6 +25,7 @@ async def locks(client: aio.Client) -> None:
 
     assert_type(await decorated(1, text="a"), float)
     assert_type(await mutex.locked(decorated)(1, text="a"), float)
+    assert_type(await aio.locked(lambda *_, **__: mutex, timeout=5)(decorated)(1, text="a"), float)
     async with mutex.acquire() as guard, guard.cancel_on_loss():
         assert_type(guard, aio.Guard)
         assert_type(guard.token, int)

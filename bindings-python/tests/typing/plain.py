@@ -21,6 +21,7 @@ def locks(client: zkcoord.Client) -> None:
 
     assert_type(decorated(1, text="a"), float)
     assert_type(mutex.locked(decorated)(1, text="a"), float)
+    assert_type(zkcoord.locked(lambda *_, **__: mutex, timeout=5)(decorated)(1, text="a"), float)
     with mutex.acquire() as guard:
         assert_type(guard, zkcoord.Guard)
         assert_type(guard.token, int)

@@ -19,6 +19,7 @@ from zkcoord.aio.cancel_on_loss import CancelOnLoss
 from zkcoord.aio.client import Client, connect
 from zkcoord.aio.counter import Counter
 from zkcoord.aio.counter_watch import CounterWatch
+from zkcoord.aio.decorator import locked
 from zkcoord.aio.election import Election, LeaderWatch
 from zkcoord.aio.group import Group, GroupWatch, Membership
 from zkcoord.aio.guard import Guard, Lost
@@ -67,4 +68,5 @@ __all__ = [
     "ValueWatch",
     "WindowCounter",
     "connect",
+    "locked",
 ]

@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, 
 from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
 
 from zkcoord import _zkcoord
+from zkcoord._operations import lock_finder
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import LockAdvice
 from zkcoord._operations.spans import Subject, Traced
@@ -50,7 +51,7 @@ class Lock(LockAdvice, Block[Guard]):
             @client.mutex("/locks/report").locked(timeout=5)
             async def write_report() -> None: ...
         """
-        decorator = Locked(self.acquire, options)
+        decorator = Locked(lock_finder.fixed(self, options), options)
         return decorator(*fn) if fn else decorator
 
     def _acquire_for_block(self) -> Awaiting[Guard]:

@@ -3,28 +3,30 @@
 from __future__ import annotations
 
 import functools
-import inspect
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import aclosing
 from typing import Any, ParamSpec, TypeVar, overload
 
 from zkcoord import _arguments, _work
+from zkcoord._operations import lock_finder
 from zkcoord._operations.acquire_options import AcquireOptions
 from zkcoord._operations.advice import DecoratorAdvice
 from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._work import finished
 from zkcoord.aio.guard import Guard
+from zkcoord.errors import ForkedError
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
+
+_AFTER_FORK = "@zkcoord.aio.locked(lambda *args, **kwargs: worker_client.mutex(path))"
 
 
 class Locked(DecoratorAdvice):
     """A decorator, which acquires a lock for each call of the function."""
 
-    def __init__(self, acquire: Callable[..., Awaiting[Guard]], options: AcquireOptions) -> None:
-        inspect.signature(acquire).bind(**options)  # refuses options that this lock does not have
-        self._acquire, self._options = acquire, options
+    def __init__(self, find_lock: Callable[..., Any], options: AcquireOptions) -> None:
+        self._find_lock, self._options = find_lock, options
 
     @overload
     def __call__(self, fn: Callable[_P, Awaitable[_T]]) -> Callable[_P, Coroutine[Any, Any, _T]]: ...
@@ -40,11 +42,19 @@ class Locked(DecoratorAdvice):
 
         @functools.wraps(fn)
         async def call(*arguments: object, **keywords: object) -> object:
-            guard = await self._acquire(**self._options)
+            guard = await self._acquire(*arguments, **keywords)
             async with guard._start_function(can_stop=True), guard.cancel_on_loss():
                 return await finished(fn, fn(*arguments, **keywords))
 
         return call
+
+    async def _acquire(self, /, *arguments: object, **keywords: object) -> Guard:
+        lock = self._find_lock(*arguments, **keywords)
+        try:
+            guard: Guard = await lock.acquire(**self._options)
+        except ForkedError as error:
+            raise lock_finder.with_advice(error, _AFTER_FORK) from None
+        return guard
 
     def _generator(
         self, fn: Callable[..., AsyncGenerator[_T, Any]]
@@ -52,7 +62,10 @@ class Locked(DecoratorAdvice):
         @functools.wraps(fn)
         async def generate(*arguments: object, **keywords: object) -> AsyncGenerator[_T, Any]:
             # A generator shares its consumer's context, so it counts as a block of that code.
-            async with self._acquire(**self._options) as guard, aclosing(fn(*arguments, **keywords)) as items:
+            async with (
+                Awaiting(self._acquire(*arguments, **keywords)) as guard,
+                aclosing(fn(*arguments, **keywords)) as items,
+            ):
                 resume: Callable[[], Awaitable[_T]] = functools.partial(items.asend, None)
                 while True:
                     # Not around the yield, where a loss would cancel the code of the caller.
