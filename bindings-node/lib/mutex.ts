@@ -15,6 +15,7 @@ import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
+import { keepingOwner, runOwned } from './owned.js'
 import { currentOwner } from './owner.js'
 import { runHolding } from './run.js'
 import type { Subject } from './span.js'
@@ -84,7 +85,13 @@ export class Mutex {
    * ```
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await this.#acquire(acquireOptions(options))
+    const acquiring = this.#acquire(acquireOptions(options))
+    return await (this.#isOwned() ? keepingOwner(acquiring) : acquiring)
+  }
+
+  /** Returns whether the caller's owner would hold this lock. A plain mutex never belongs to an owner. */
+  #isOwned(): boolean {
+    return this.#subject.kind !== 'mutex' && currentOwner() !== undefined
   }
 
   #acquire(checked: CheckedAcquireOptions): Promise<Guard> {
@@ -110,6 +117,7 @@ export class Mutex {
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
     const work = lockedWork(fn, options)
     const checked = acquireOptions(options, 'throwOnLoss')
+    if (this.#isOwned()) return await runOwned(() => this.#acquire(checked), work, checked)
     return await runHolding(await this.#acquire(checked), work, checked)
   }
 
@@ -130,9 +138,10 @@ export class Mutex {
    * ```
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    return await tryForGuard(this.#subject, callOptions(options), (timeout) =>
+    const trying = tryForGuard(this.#subject, callOptions(options), (timeout) =>
       this.#native.tryAcquire(timeout, currentOwner()),
     )
+    return await (this.#isOwned() ? keepingOwner(trying) : trying)
   }
 
   /**

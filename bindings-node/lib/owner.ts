@@ -1,8 +1,18 @@
 // The owner of a lock. All callers share one thread, so an owner is an async context.
+//
+// A socket or a timer inherits its context for good. So a context belongs to an owner only while one of its scopes is in use. Each
+// `run` has its own scope, or else handlers that overlap would keep the scope of their socket in use forever.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 
-const owners = new AsyncLocalStorage<number>()
+/** One call of `asOwner` or `run`. Nested scopes have the same owner. */
+interface Scope {
+  readonly owner: number
+  /** Counts its own function, and the guards and waiting acquires that began within it. */
+  uses: number
+}
+
+const scopes = new AsyncLocalStorage<readonly Scope[]>()
 
 /** Each thread counts for itself, because clients are not shared between threads. */
 let latest = 0
@@ -36,7 +46,38 @@ let latest = 0
  * ```
  */
 export function asOwner<T>(fn: () => T): T {
-  return owners.run(newOwner(), fn)
+  return scopes.run([{ owner: newOwner(), uses: Infinity }], fn)
+}
+
+/**
+ * Calls `fn` in a new scope of the current owner, or of a new owner if there is none. `fn` must call `end`.
+ *
+ * @internal
+ */
+export function inOwnerScope<T>(fn: (end: () => void) => T): T {
+  const scope = { owner: currentOwner() ?? newOwner(), uses: 0 }
+  return scopes.run([...scopesInUse(), scope], fn, use([scope]))
+}
+
+/**
+ * Keeps the owner of the current async context until the returned function is called.
+ *
+ * @internal
+ */
+export function retainOwner(): () => void {
+  return use(scopesInUse())
+}
+
+/** Adds a use to each scope, and returns an idempotent function that removes it. */
+function use(used: Scope[]): () => void {
+  for (const scope of used) scope.uses++
+  return () => {
+    for (const scope of used.splice(0)) scope.uses--
+  }
+}
+
+function scopesInUse(): Scope[] {
+  return scopes.getStore()?.filter((scope) => scope.uses > 0) ?? []
 }
 
 /**
@@ -45,7 +86,7 @@ export function asOwner<T>(fn: () => T): T {
  * @internal
  */
 export function currentOwner(): number | undefined {
-  return owners.getStore()
+  return scopes.getStore()?.find((scope) => scope.uses > 0)?.owner
 }
 
 /**

@@ -16,8 +16,8 @@ import { type Queue, toQueue } from './inspect.js'
 import type { MutexOptions } from './mutex.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
-import { asOwner, currentOwner, newOwner } from './owner.js'
-import { runHolding } from './run.js'
+import { keepingOwner, runOwned } from './owned.js'
+import { currentOwner, newOwner } from './owner.js'
 import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
 import { bindToThread } from './thread.js'
@@ -56,7 +56,8 @@ export class ReentrantMutex {
 
   /**
    * Waits for the lock, calls `fn` with the guard, and releases the lock when the result of `fn` is settled. Within `fn`,
-   * and everything that it starts, the lock is acquired again at once.
+   * and everything that it starts, the lock is acquired again at once. An owner that this call begins ends with `fn`,
+   * unless `fn` leaves a guard or a waiting acquire behind. Later callbacks of its timers and sockets have no owner.
    *
    * @param fn - the function to call; its argument is the guard
    * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
@@ -75,8 +76,7 @@ export class ReentrantMutex {
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
     const work = lockedWork(fn, options)
     const checked = acquireOptions(options, 'throwOnLoss')
-    const runLocked = async () => runHolding(await this.#acquire(checked), work, checked)
-    return currentOwner() === undefined ? asOwner(runLocked) : runLocked()
+    return await runOwned(() => this.#acquire(checked), work, checked)
   }
 
   /**
@@ -89,7 +89,7 @@ export class ReentrantMutex {
    *   {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await this.#acquire(acquireOptions(options))
+    return await keepingOwner(this.#acquire(acquireOptions(options)))
   }
 
   #acquire(checked: CheckedAcquireOptions): Promise<Guard> {
@@ -106,8 +106,8 @@ export class ReentrantMutex {
    * @throws the errors of {@link Mutex.tryAcquire}
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    return await tryForGuard(this.#subject, callOptions(options), (timeout) =>
-      this.#native.tryAcquire(callingOwner(), timeout),
+    return await keepingOwner(
+      tryForGuard(this.#subject, callOptions(options), (timeout) => this.#native.tryAcquire(callingOwner(), timeout)),
     )
   }
 

@@ -1,0 +1,44 @@
+// Calls of the locks that belong to an owner: reentrant mutexes, and the sides of read/write locks.
+
+import { Guard } from './guard.js'
+import type { Limits } from './options.js'
+import { inOwnerScope, retainOwner } from './owner.js'
+import { runHolding } from './run.js'
+
+/**
+ * Acquires a lock and calls `fn` under it, as the current owner or else as a new one.
+ *
+ * @internal
+ */
+export function runOwned<T>(
+  acquire: () => Promise<Guard>,
+  fn: (guard: Guard) => T | PromiseLike<T>,
+  limits: Limits,
+): Promise<T> {
+  return inOwnerScope(async (end) => {
+    // The scope ends before the release, so that callbacks during that round trip do not share the owner.
+    const work = async (guard: Guard) => {
+      try {
+        return await fn(guard)
+      } finally {
+        end()
+      }
+    }
+    try {
+      return await runHolding(await acquire(), work, limits)
+    } finally {
+      end()
+    }
+  })
+}
+
+/**
+ * Keeps the current owner while an acquire waits, and then until its guard is released.
+ *
+ * @internal
+ */
+export function keepingOwner<G extends Guard | null>(acquiring: Promise<G>): Promise<G> {
+  const end = retainOwner()
+  acquiring.then((guard) => (guard ? Guard.onEnd(guard, end) : end()), end)
+  return acquiring
+}

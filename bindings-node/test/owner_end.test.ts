@@ -1,0 +1,86 @@
+// The end of the owner that `run` began, as seen by callbacks that have inherited its async context.
+
+import assert from 'node:assert/strict'
+import { AsyncResource } from 'node:async_hooks'
+
+import { AcquireTimeoutError, asOwner, type Client, type Mutex, type ReentrantMutex } from 'zkcoord'
+
+import { scenario, TIMEOUT } from './support.js'
+
+/** Returns a function that runs callbacks in the current context, as a socket that is opened here would. */
+function openSocket() {
+  const resource = new AsyncResource('socket')
+  return <T>(callback: () => T): T => resource.runInAsyncScope(callback)
+}
+
+/** Returns whether two callbacks of the socket can hold the lock together. */
+async function sharesOwner(socket: ReturnType<typeof openSocket>, lock: Mutex | ReentrantMutex): Promise<boolean> {
+  await using _first = await socket(() => lock.acquire({ timeout: TIMEOUT }))
+  await using second = await socket(() => lock.tryAcquire())
+  return second !== null
+}
+
+const LOCKS = {
+  'a reentrant mutex': (client: Client) => client.reentrantMutex('/lock'),
+  'a write lock': (client: Client) => client.rwLock('/lock').write,
+}
+
+for (const [name, make] of Object.entries(LOCKS)) {
+  const locks = (client: Client) => ({ setup: client.reentrantMutex('/setup'), lock: make(client) })
+
+  scenario(`callbacks exclude each other at ${name} once run has returned or thrown`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    assert.equal(await setup.run(async () => sharesOwner(await setup.run(openSocket), lock)), true)
+    assert.equal(await sharesOwner(await setup.run(() => setup.run(openSocket)), lock), false)
+    const thrown = await setup.run(() => Promise.reject(openSocket())).catch((socket) => socket)
+    assert.equal(await sharesOwner(thrown, lock), false)
+    assert.equal(await sharesOwner(await asOwner(() => setup.run(openSocket)), lock), true)
+  })
+
+  scenario(`a guard of ${name} keeps the owner until it is released`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    for (const acquire of [() => lock.acquire(), () => lock.tryAcquire()]) {
+      const [socket, guard] = await setup.run(async () => [openSocket(), await setup.run(acquire)] as const)
+      assert.equal(await sharesOwner(socket, lock), true)
+      await guard!.release()
+      assert.equal(await sharesOwner(socket, lock), false)
+    }
+  })
+
+  scenario(`a call that waits for ${name} keeps the owner until it fails`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    await using _rival = await lock.acquire()
+    const abort = new AbortController()
+    const [socket, waiting] = await setup.run(async () => {
+      assert.equal(await lock.tryAcquire(), null)
+      await assert.rejects(lock.run(openSocket, { timeout: 0 }), AcquireTimeoutError)
+      return [openSocket(), lock.acquire({ signal: abort.signal })] as const
+    })
+    assert.equal(await sharesOwner(socket, setup), true)
+    abort.abort()
+    await assert.rejects(waiting, { name: 'AbortError' })
+    assert.equal(await sharesOwner(socket, setup), false)
+  })
+
+  scenario(`a function under ${name} that outlives run can nest, but excludes later callbacks`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    const rival = await lock.acquire()
+    const [handled] = await setup.run(() => {
+      const socket = openSocket()
+      const handle = async () => {
+        await lock.run(() => {}, { timeout: TIMEOUT })
+        assert.equal(await socket(() => lock.tryAcquire()), null)
+      }
+      return [lock.run(handle)]
+    })
+    await Promise.all([rival.release(), handled])
+  })
+}
+
+scenario('the guard of a plain mutex keeps no owner', async ({ client }) => {
+  const own = await client()
+  const lock = own.reentrantMutex('/lock')
+  const [socket, guard] = await lock.run(async () => [openSocket(), await own.mutex('/plain').acquire()] as const)
+  assert.equal(await sharesOwner(socket, lock), false)
+  await guard.release()
+})
