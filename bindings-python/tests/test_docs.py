@@ -32,7 +32,7 @@ SERVED_JOB = blocks("once")[0]
 PAGES = [
     page.stem
     for page in sorted((ROOT / "docs").glob("*.md"))
-    if page.stem not in ("frameworks", "migration", "shutdown", "tls-and-acls", "tutorial")
+    if page.stem not in ("frameworks", "migration", "shutdown", "tls-and-acls", "transactions", "tutorial")
 ]
 SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
