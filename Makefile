@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c headers libzkcoord python tooz node packages publishing releases plain languages prometheus threads simulation
+suites := house rust rustdoc c headers libzkcoord python tooz node packages publishing releases plain languages prometheus transactions threads simulation
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix platforms simulate costs faults fuzz clean
@@ -47,6 +47,7 @@ releases:     ## Check that programs of earlier releases still compile and run, 
 plain:        ## Test the crate as a plain dependency, without the patch and beside smol
 languages:    ## Let programs of four languages contend, be killed and elect leaders
 prometheus:   ## Test the metrics, the alerts and the dashboard with a real Prometheus
+transactions: ## Run the recipes for locks and transactions with a real PostgreSQL
 threads:      ## Run the threads of the core in many orders, under shuttle
 simulation:   ## Run the core under the faults of fixed seeds, on virtual time
 $(suites): setup

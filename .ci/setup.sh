@@ -4,7 +4,7 @@
 #
 #     .ci/setup.sh            what `make test` needs
 #     .ci/setup.sh PART...    only these: tests, demo, zookeeper, nextest, abidiff, doxygen, haproxy, other-targets, prometheus;
-#                             after tests: check, dist, publishing, newest-python, windows, macos, free-threaded
+#                             after tests: check, dist, publishing, newest-python, windows, macos, free-threaded, transactions
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source .ci/tools/debian.sh
@@ -243,6 +243,11 @@ for part in "${@:-tests}"; do
     other-targets)
         provide qemu-aarch64-static qemu-user-static
         unpack musl download musl
+        ;;
+    transactions)
+        install_requirements $venv requirements-transactions.txt
+        # The server's package has its version in its name, and must be unpacked even if the system has it.
+        unpack postgresql install --download-only --reinstall --no-install-recommends '^postgresql(-client)?-[0-9]+$'
         ;;
     prometheus) provide "prometheus promtool" prometheus ;;
     *) say "there is no part \"$part\"" && exit 2 ;;

@@ -54,7 +54,7 @@ full_releases() { suites 1 releases "releases tests" "releases rust_tests" "rele
 
 full_servers() {
     suites 1 "${matrix_versions[@]/#/matrix }"
-    suites 2 prometheus tooz
+    suites 2 prometheus tooz transactions
 }
 
 full_packages() { suites 2 packages publishing libzkcoord plain "node check"; }
