@@ -242,10 +242,10 @@ export class Once {
 
   /**
    * Pauses the job on all hosts, until {@link Once.resume}. Once this has resolved, only {@link Once.trigger} starts a run. One that is
-   * under way finishes.
+   * under way finishes. Each key is paused separately. If the job has other keys, a key can be paused before its first run.
    *
    * @param options - `timeout` in milliseconds, and `signal`
-   * @throws {@link InvalidArgumentError} if no job has been run or served at this path and key; {@link BadDataError}; the errors of
+   * @throws {@link InvalidArgumentError} if no job has been run or served at this path; {@link BadDataError}; the errors of
    *   {@link Once.forget}
    */
   async pause(options?: CallOptions): Promise<void> {

@@ -15,7 +15,7 @@
 //! 4. Write who runs now, count the attempt, clear any trigger, and let the caller run. The write is refused if an operator has
 //!    changed the control node since step 3; then go to step 2. If the caller has given up by the time the write completes, undo
 //!    it.
-//! 5. When the run has succeeded, record that (`run.rs`). With [`Counted::Start`] it counts since step 4. Release the mutex.
+//! 5. When the run has succeeded, record that (`ending.rs`). With [`Counted::Start`] it counts since step 4. Release the mutex.
 //!
 //! Every write of the record is one transaction with a check of the mutex's node (`record_node.rs`). So a client that has lost the
 //! mutex changes nothing. `decide.rs` has steps 3 and 4.
@@ -26,10 +26,10 @@ use tokio::time::{sleep, timeout};
 
 use super::adoptions::Adoptions;
 use super::control::Control;
+use super::ending::Start;
 use super::nodes::{Nodes, StoredJob};
 use super::policy::{Policy, cutoff};
 use super::record::{Progress, Record, system_time};
-use super::run::Start;
 use super::skip::{Answer, Skip, SkipReason};
 use super::{Counted, bounded};
 use crate::error::{Error, ErrorCode, Result};
@@ -261,8 +261,13 @@ impl Call {
         Ok((stored, now))
     }
 
+    /// Notes whether the job was just found to have a record.
+    pub(super) fn note_record(&mut self, exists: bool) {
+        self.policy.note_record(exists, self.nodes.context.supervisor().rollbacks());
+    }
+
     async fn interpret(&mut self, stored: StoredJob, now: Option<i64>) -> Result<RecordStatus> {
-        self.policy.has_seen_run |= stored.record.is_some();
+        self.note_record(stored.record.is_some());
         let skip = match now {
             Some(now) => {
                 let (skip, unwritten) = self.check_if_due(&stored, now).await?;
@@ -303,7 +308,7 @@ impl Call {
     ) -> Result<(Option<SkipReason>, Option<Adoptions>)> {
         let (last, history, asked) = (stored.record.as_ref(), &stored.history, self.asked_at.unwrap_or(now));
         let skip = |cutoff| {
-            let is_due = self.policy.is_due(last, cutoff, asked, now);
+            let is_due = self.policy.is_due(last, &stored.control_node.control, cutoff, asked, now);
             self.policy.skip(is_due, last, &stored.control_node.control, asked, now)
         };
         let Some(schedule) = self.policy.new_schedule(last, history) else { return Ok((skip(None), None)) };

@@ -4,6 +4,7 @@
 //! is empty.
 
 use super::record::{Progress, Record};
+use super::retries::Retries;
 use crate::error::Result;
 use crate::format::{Format, Spelling};
 
@@ -14,6 +15,8 @@ pub(crate) struct Control {
     /// `true` from a trigger until the next run starts.
     pub(crate) is_triggered: bool,
     pub(super) attempts: Option<Attempts>,
+    /// Stored in a node of its own, so [`encode`](Control::encode) leaves it out.
+    pub(super) retries: Option<Retries>,
 }
 
 /// The client that paused a job, and when.
@@ -58,11 +61,23 @@ impl Control {
         Control { attempts, ..self.clone() }
     }
 
+    /// Returns the state after an operator's trigger, which starts a new count of planned stops.
+    pub(super) fn with_trigger(&self) -> Control {
+        Control { is_triggered: true, retries: None, ..self.clone() }
+    }
+
+    /// Returns the state after a run has succeeded. If the run gave its trigger back when it was told to stop, it uses that
+    /// trigger after all.
+    pub(super) fn after_success(&self) -> Control {
+        let is_own = self.retries.is_some_and(|retries| retries.has_returned_trigger);
+        Control { is_triggered: self.is_triggered && !is_own, retries: None, ..self.with_attempts(None) }
+    }
+
     /// Returns the state after undoing the start of a run. The attempt count and the trigger are restored from `before`, and any
     /// pause or trigger set since then is kept.
     pub(super) fn with_start_undone(&self, before: &Control) -> Control {
         let is_triggered = self.is_triggered || before.is_triggered;
-        Control { is_triggered, ..self.with_attempts(before.attempts) }
+        Control { is_triggered, retries: before.retries, ..self.with_attempts(before.attempts) }
     }
 
     /// Returns the state with the attempt `started` no longer counted. Changes nothing if it was already subtracted, or another
@@ -127,6 +142,7 @@ mod tests {
             pause: Some(Pause { since: 9, by: "a b;paused 1 c;triggered".into() }),
             is_triggered: true,
             attempts: Some(Attempts { run: 5, count: 2, limit: 3, failed: Some(7) }),
+            retries: None,
         };
         let counted = Some(Attempts { run: 5, count: 1, limit: 1, failed: None });
         for (control, text) in [

@@ -1,4 +1,4 @@
-//! The node that stores a job's [`Control`] state. Operators write it without holding the job's mutex.
+//! The nodes that store a job's [`Control`] state. Operators write them without holding the job's mutex.
 //!
 //! A run must not start if the job was paused after its client read the control node. But that node usually does not exist, and
 //! ZooKeeper cannot make a transaction conditional on a node's absence. So every change of the control node also writes the
@@ -12,14 +12,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use futures_util::future::{join, join4};
+use futures_util::future::{join, join_all};
 
 use super::control::Control;
 use super::history::History;
-use super::nodes::{Nodes, none_if_missing};
+use super::nodes::{Entries, Nodes, existing};
 use super::record::Record;
 use crate::error::Result;
-use crate::session::{BatchedLink, Entry, Fault, NodeMode, Refusal, Write};
+use crate::session::{BatchedLink, Fault, NodeMode, Refusal, Write};
 
 /// The control state as last read or written, with the node versions that the next write is conditional on. A version is `None`
 /// if its node is missing.
@@ -27,16 +27,18 @@ use crate::session::{BatchedLink, Entry, Fault, NodeMode, Refusal, Write};
 pub(super) struct ControlNode {
     pub(super) control: Control,
     version: Option<i32>,
+    retries_version: Option<i32>,
     pub(super) history_version: Option<i32>,
     /// `false` once the server has refused to delete the control node. Running a job must work without the delete permission, so
     /// an empty control state is then written instead.
     may_delete: bool,
 }
 
-/// A new control state, with the encoded data for the control and history nodes (step 2).
+/// A new control state, with the encoded data for the control, retries and history nodes (step 2).
 pub(super) struct ControlChange {
     next: Control,
     data: Vec<u8>,
+    retries: Vec<u8>,
     history: Vec<u8>,
 }
 
@@ -45,47 +47,47 @@ pub(super) struct ObservedJob {
     pub(super) control: Control,
     /// `false` if none of a job's nodes exists.
     pub(super) is_job: bool,
-    pub(super) has_run: bool,
+    pub(super) record: Option<Record>,
     /// `true` if the reply to an earlier write of this change was lost, and a run has started since that write was sent.
     pub(super) has_started_since_lost_reply: bool,
 }
 
 impl ControlChange {
     pub(super) fn new(next: Control, history: Vec<u8>) -> ControlChange {
-        ControlChange { data: next.encode(), next, history }
+        ControlChange {
+            data: next.encode(),
+            retries: next.retries.unwrap_or_default().encode(),
+            next,
+            history,
+        }
     }
 }
 
 impl ControlNode {
-    pub(super) fn new(control: Control, entry: Option<&Entry>, history: Option<&Entry>) -> ControlNode {
-        let [version, history_version] = [entry, history].map(|entry| entry.map(|entry| entry.version));
-        ControlNode { control, version, history_version, may_delete: true }
+    pub(super) fn new(control: Control, entries: &Entries) -> ControlNode {
+        let [version, retries_version, history_version] =
+            [&entries.control, &entries.retries, &entries.history]
+                .map(|entry| entry.as_ref().map(|entry| entry.version));
+        ControlNode { control, version, retries_version, history_version, may_delete: true }
     }
 
-    /// Returns the conditional writes of the history and control nodes that apply `change` (step 2).
+    /// Returns the conditional writes that apply `change` (step 2).
     pub(super) fn writes<'a>(&self, nodes: &'a Nodes, change: &'a ControlChange) -> Vec<Write<'a>> {
-        let put = |path, data, version| match version {
-            Some(_) => Write::Set { path, data, version },
-            None => Write::Create { path, data, mode: NodeMode::Persistent },
-        };
-        let mut writes = vec![put(nodes.history.as_str(), &change.history[..], self.history_version)];
-        if self.deletes(change) {
-            writes.push(Write::Delete { path: nodes.control.as_str(), version: self.version });
-        } else if change.next != self.control {
-            writes.push(put(nodes.control.as_str(), &change.data[..], self.version));
-        }
-        writes
+        let [control, retries] = self.edits(change);
+        let writes = [
+            Edit::Put.write(nodes.history.as_str(), &change.history, self.history_version),
+            control.write(nodes.control.as_str(), &change.data, self.version),
+            retries.write(nodes.retries.as_str(), &change.retries, self.retries_version),
+        ];
+        writes.into_iter().flatten().collect()
     }
 
     /// Notes that the transaction was applied.
     pub(super) fn note_written(&mut self, change: &ControlChange) {
-        let next = |version: Option<i32>| Some(version.map_or(0, |version| version.wrapping_add(1)));
-        if self.deletes(change) {
-            self.version = None;
-        } else if change.next != self.control {
-            self.version = next(self.version);
-        }
-        self.history_version = next(self.history_version);
+        let [control, retries] = self.edits(change);
+        self.history_version = Edit::Put.version_after(self.history_version);
+        self.version = control.version_after(self.version);
+        self.retries_version = retries.version_after(self.retries_version);
         self.control.clone_from(&change.next);
     }
 
@@ -96,7 +98,48 @@ impl ControlNode {
     }
 
     fn deletes(&self, change: &ControlChange) -> bool {
-        self.may_delete && self.version.is_some() && change.next.is_empty()
+        self.edits(change).contains(&Edit::Delete)
+    }
+
+    /// Returns what `change` does to the control node and to the retries node.
+    fn edits(&self, ControlChange { next, data, .. }: &ControlChange) -> [Edit; 2] {
+        let edit = |version: Option<i32>, is_needed: bool, has_changed: bool| match version {
+            Some(_) if !is_needed && self.may_delete => Edit::Delete,
+            Some(_) if has_changed => Edit::Put,
+            None if is_needed => Edit::Put,
+            _ => Edit::Keep,
+        };
+        [
+            edit(self.version, !next.is_empty(), *data != self.control.encode()),
+            edit(self.retries_version, next.retries.is_some(), next.retries != self.control.retries),
+        ]
+    }
+}
+
+/// What a transaction does to one node.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Edit {
+    Keep,
+    Put,
+    Delete,
+}
+
+impl Edit {
+    fn write<'a>(self, path: &'a str, data: &'a [u8], version: Option<i32>) -> Option<Write<'a>> {
+        match self {
+            Edit::Keep => None,
+            Edit::Put if version.is_none() => Some(Write::Create { path, data, mode: NodeMode::Persistent }),
+            Edit::Put => Some(Write::Set { path, data, version }),
+            Edit::Delete => Some(Write::Delete { path, version }),
+        }
+    }
+
+    fn version_after(self, version: Option<i32>) -> Option<i32> {
+        match self {
+            Edit::Keep => version,
+            Edit::Put => Some(version.map_or(0, |version| version.wrapping_add(1))),
+            Edit::Delete => None,
+        }
     }
 }
 
@@ -116,24 +159,28 @@ pub(super) async fn update(
 ) -> Result<()> {
     let (mut run_at_lost_reply, mut may_delete) = (None, true);
     loop {
-        let [history, entry, record, adoptions] = nodes.request("reading", |link| read(nodes, link)).await?;
-        let control = nodes.decode_control(entry.as_ref())?;
-        let run = nodes.decode(record.as_ref())?.map(|Record { began, .. }| began);
+        let (entries, has_adoptions) = nodes.request("reading", |link| read(nodes, link)).await?;
+        let record = nodes.decode(entries.record.as_ref())?;
+        let control = nodes.decode_control(&entries, record.as_ref())?;
+        let run = record.as_ref().map(|record| record.began);
         let next = change(ObservedJob {
             control: control.clone(),
-            is_job: run.is_some() || history.is_some() || entry.is_some() || adoptions.is_some(),
-            has_run: run.is_some(),
+            is_job: run.is_some() || entries.history.is_some() || entries.control.is_some() || has_adoptions,
+            record,
             has_started_since_lost_reply: run_at_lost_reply.is_some_and(|before| before != run),
         })?;
-        if next == control {
+        // An empty control node is left over if `forget` has deleted the retries for which it was kept.
+        let is_left_over = may_delete && run.is_none() && entries.control.is_some() && next.is_empty();
+        if next == control && !is_left_over {
             return Ok(());
         }
-        let mut node =
-            ControlNode { may_delete, ..ControlNode::new(control, entry.as_ref(), history.as_ref()) };
-        let change =
-            ControlChange::new(next, history.map_or_else(|| History::default().encode(), |it| it.data));
+        let mut node = ControlNode { may_delete, ..ControlNode::new(control, &entries) };
+        let change = ControlChange::new(
+            next,
+            entries.history.map_or_else(|| History::default().encode(), |it| it.data),
+        );
         let mut writes = node.writes(nodes, &change);
-        if node.history_version.is_none() && node.deletes(&change) {
+        if node.history_version.is_none() && node.edits(&change)[0] == Edit::Delete {
             // The history node is created here only to detect conflicts. Delete it again, so that a forgotten job leaves no nodes
             // behind.
             writes.push(Write::Delete { path: nodes.history.as_str(), version: None });
@@ -154,19 +201,18 @@ pub(super) async fn update(
     }
 }
 
-/// Reads the job's four nodes after a quorum sync (step 1). The record is read after the control node, so that if a run has
-/// consumed a trigger, the record shows that run.
-async fn read(nodes: &Nodes, link: Arc<BatchedLink>) -> Result<[Option<Entry>; 4], Fault> {
-    let [history, control, record, adoptions] =
-        [&nodes.history, &nodes.control, &nodes.record, &nodes.adoptions].map(|node| link.get(node.as_str()));
-    let quorum_sync = link.send_quorum_sync().await.answer();
-    let (quorum_synced, (history, control, record, adoptions)) =
-        join(quorum_sync, join4(history, control, record, adoptions)).await;
-    quorum_synced?;
-    Ok([
-        none_if_missing(history)?,
-        none_if_missing(control)?,
-        none_if_missing(record)?,
-        none_if_missing(adoptions)?,
-    ])
+/// Reads the job's nodes after a quorum sync (step 1), and returns whether it has adoptions too. The history is read before and after
+/// the others, to make sure that they belong together. A change that seems to need no write is not checked in any other way.
+async fn read(nodes: &Nodes, link: Arc<BatchedLink>) -> Result<(Entries, bool), Fault> {
+    let Nodes { history, control, retries, record, adoptions, .. } = nodes;
+    loop {
+        let reads =
+            [history, control, retries, record, adoptions, history].map(|node| link.get(node.as_str()));
+        let (quorum_synced, found) = join(link.send_quorum_sync().await.answer(), join_all(reads)).await;
+        quorum_synced?;
+        let [history, control, retries, record, adoptions, again] = existing(found)?;
+        if history.as_ref().map(|entry| entry.mzxid) == again.map(|entry| entry.mzxid) {
+            return Ok((Entries { record, history, control, retries }, adoptions.is_some()));
+        }
+    }
 }

@@ -4,11 +4,12 @@ use tokio::sync::oneshot;
 
 use super::Counted;
 use super::begin::{Call, HOLDER_DECISION_LIMIT};
+use super::ending::Start;
 use super::history::History;
 use super::nodes::StoredJob;
 use super::record::Progress;
 use super::record_node::RecordNode;
-use super::run::{OnceRun, Start};
+use super::run::OnceRun;
 use super::schedule::Schedule;
 use super::skip::{Answer, SkipReason};
 use crate::error::{Error, Result};
@@ -65,21 +66,14 @@ impl Call {
     async fn read_as_holder(&mut self, guard: &Guard) -> Result<(RecordNode, StoredJob)> {
         loop {
             let stored = self.nodes.stored_for_holder().await?;
-            self.policy.has_seen_run |= stored.record.is_some();
+            self.note_record(stored.record.is_some());
             let mut node = RecordNode::new(self.nodes.clone(), guard, &stored)?;
             match self
                 .unused_start
                 .as_ref()
                 .filter(|unused_start| stored.record.as_ref() == Some(&unused_start.record))
             {
-                Some(unused_start) => {
-                    node.restore(
-                        unused_start.last.as_ref(),
-                        &unused_start.history,
-                        &unused_start.last_control,
-                    )
-                    .await?;
-                }
+                Some(unused_start) => node.restore(unused_start).await?,
                 None => return Ok((node, stored)),
             }
             self.unused_start = None;
@@ -96,9 +90,9 @@ impl Call {
             );
         }
         let identity = &self.nodes.context.options().identity;
-        let (mut record, control) = self.policy.start(last.as_ref(), &last_control, asked, now, identity);
+        let (mut record, mut control) = self.policy.start(last.as_ref(), &last_control, asked, now, identity);
         if self.counted == Counted::Start {
-            record.progress = Progress::Started;
+            (record.progress, control.retries) = (Progress::Started, None);
         }
         self.next_call = self.policy.next_call(Some(&record), asked);
         let history = last.as_ref().map(|last| stored.history.after(last)).unwrap_or_default();
@@ -118,7 +112,7 @@ impl Call {
         });
         starting.ok_or_else(Error::forked)?;
         let run = started.await.map_err(|_| Error::internal("the task that starts a run ended early"))??;
-        self.policy.has_seen_run |= run.is_some();
+        self.note_record(run.is_some());
         self.unused_start.take_if(|_| run.is_none());
         Ok(run)
     }

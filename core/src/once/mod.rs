@@ -4,19 +4,20 @@
 //! | --- | --- |
 //! | `options.rs` | the options of a job |
 //! | `begin.rs`, `decide.rs`, `skip.rs` | the algorithm, its steps under the mutex, and the reasons for skipping a run |
-//! | `run.rs` | the turn to run the job, and its end |
+//! | `run.rs`, `ending.rs` | the turn to run the job, and what each end of a run means |
 //! | `function.rs`, `serve.rs`, `watch.rs` | running a function as the job, once or on its schedule |
 //! | `operator.rs` | pause, resume, trigger and forget |
 //! | `status.rs` | the past and the next run |
 //! | `policy.rs`, `recurrence.rs`, `schedule.rs`, `expression.rs`, `fields.rs` | when a run is due |
 //! | `nodes.rs`, `record_node.rs`, `control_node.rs` | requests without the mutex, writes of the record, writes of the control node |
-//! | `record.rs`, `history.rs`, `adoptions.rs`, `control.rs`, `key.rs` | what is stored |
+//! | `record.rs`, `history.rs`, `adoptions.rs`, `control.rs`, `retries.rs`, `key.rs` | what is stored |
 
 mod adoptions;
 mod begin;
 mod control;
 mod control_node;
 mod decide;
+mod ending;
 mod expression;
 mod fields;
 mod function;
@@ -31,6 +32,7 @@ pub(crate) mod property;
 mod record;
 mod record_node;
 mod recurrence;
+mod retries;
 mod run;
 mod schedule;
 mod serve;
@@ -63,7 +65,7 @@ use expression::Expression;
 pub use expression::schedule_ambiguity;
 pub(crate) use key::is_key;
 use nodes::Nodes;
-pub(crate) use nodes::{ADOPTIONS, CONTROL, HISTORY, LOCK, RECORD};
+pub(crate) use nodes::{ADOPTIONS, CONTROL, HISTORY, LOCK, RECORD, RETRIES};
 pub use options::Counted;
 use policy::Policy;
 pub(crate) use record::{Progress, Record};

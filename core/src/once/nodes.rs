@@ -1,22 +1,24 @@
 //! The paths of a job's nodes, and the requests that do not need the job's mutex. Each request is retried until a server answers.
 
 use std::future::Future;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use futures_util::future::{join, join3, join4};
+use futures_util::future::{join, join_all, join5};
 use tokio::time::sleep;
 
 use super::adoptions::Adoptions;
 use super::control::Control;
 use super::control_node::ControlNode;
 use super::history::History;
+use super::key::is_key;
 use super::record::Record;
+use super::retries::Retries;
 use crate::context::Context;
 use crate::error::Result;
 use crate::op::Retry;
-use crate::path::{SWEEP_PIN, ZnodePath};
+use crate::path::{SWEEP_PIN, ZnodePath, name_of};
 use crate::session::{BatchedLink, Entry, Fault, NodeMode, Refusal, Write, Written, time_probe};
 
 /// The name of the mutex's directory.
@@ -34,6 +36,9 @@ pub(crate) const ADOPTIONS: &str = "record.schedules";
 /// The name of the node of the [`Control`].
 pub(crate) const CONTROL: &str = "record.control";
 
+/// The name of the node of the [`Retries`].
+pub(crate) const RETRIES: &str = "record.retries";
+
 /// The delay before retrying to delete a record that has a sweep's temporary child, `SWEEP_PIN`.
 const PINNED_RETRY_DELAY: Duration = Duration::from_millis(50);
 
@@ -47,6 +52,16 @@ pub(super) struct Nodes {
     pub(super) history: ZnodePath,
     pub(super) adoptions: ZnodePath,
     pub(super) control: ZnodePath,
+    pub(super) retries: ZnodePath,
+}
+
+/// The nodes of a job before they are decoded. An entry is `None` if its node is missing or was not read.
+#[derive(Default)]
+pub(super) struct Entries {
+    pub(super) record: Option<Entry>,
+    pub(super) history: Option<Entry>,
+    pub(super) control: Option<Entry>,
+    pub(super) retries: Option<Entry>,
 }
 
 /// The record, the history and the control of a job.
@@ -69,6 +84,7 @@ impl Nodes {
             history: job.join(HISTORY),
             adoptions: job.join(ADOPTIONS),
             control: job.join(CONTROL),
+            retries: job.join(RETRIES),
         }
     }
 
@@ -88,9 +104,17 @@ impl Nodes {
     /// that consumed it is in the record.
     pub(super) async fn record(&self, is_timed: bool) -> Result<(StoredJob, Option<i64>)> {
         let read = |link: Arc<BatchedLink>| async move {
-            let reads = join(link.get(self.control.as_str()), link.get(self.record.as_str()));
-            let (now, (control, record)) = self.after_quorum_sync(&link, is_timed, reads).await?;
-            Ok((now, [none_if_missing(record)?, None, none_if_missing(control)?]))
+            let paths = [self.control.as_str(), self.record.as_str()];
+            // Don't find out here whether the server has multi-reads, because an old one would close the connection.
+            let reads = async {
+                match link.has_multi_read() {
+                    true => link.get_all(&paths).await,
+                    false => Ok(join_all(paths.map(|path| link.get(path))).await),
+                }
+            };
+            let (now, found) = self.after_quorum_sync(&link, is_timed, reads).await?;
+            let [control, record] = existing(found?)?;
+            Ok((now, self.with_retries(&link, Entries { record, control, ..Entries::default() }).await?))
         };
         let (now, entries) = self.request("reading", read).await?;
         Ok((self.decode_stored(entries)?, now))
@@ -99,11 +123,10 @@ impl Nodes {
     /// Like [`record`](Nodes::record), with the history.
     pub(super) async fn stored(&self, is_timed: bool) -> Result<(StoredJob, Option<i64>)> {
         let read = |link: Arc<BatchedLink>| async move {
-            let [control, record, history] =
-                [&self.control, &self.record, &self.history].map(|node| link.get(node.as_str()));
-            let reads = join3(control, record, history);
-            let (now, (control, record, history)) = self.after_quorum_sync(&link, is_timed, reads).await?;
-            Ok((now, [none_if_missing(record)?, none_if_missing(history)?, none_if_missing(control)?]))
+            let reads = [&self.control, &self.record, &self.history].map(|node| link.get(node.as_str()));
+            let (now, found) = self.after_quorum_sync(&link, is_timed, join_all(reads)).await?;
+            let [control, record, history] = existing(found)?;
+            Ok((now, self.with_retries(&link, Entries { record, history, control, retries: None }).await?))
         };
         let (now, entries) = self.request("reading", read).await?;
         Ok((self.decode_stored(entries)?, now))
@@ -117,10 +140,30 @@ impl Nodes {
             let paths = [self.record.as_str(), self.history.as_str(), self.control.as_str()];
             let (quorum_synced, entries) = join(link.quorum_sync_once(), link.get_all(&paths)).await;
             quorum_synced?;
-            let [record, history, control] = entries?.try_into().map_err(|_| Fault::Unknown)?;
-            Ok([none_if_missing(record)?, none_if_missing(history)?, none_if_missing(control)?])
+            let [record, history, control] = existing(entries?)?;
+            self.with_retries(&link, Entries { record, history, control, retries: None }).await
         };
         self.decode_stored(self.request("reading", read).await?)
+    }
+
+    /// Reads the control state again in one round trip, for a holder whose write was refused because that state has changed.
+    pub(super) async fn control_for_holder(&self) -> Result<ControlNode> {
+        let read = |link: Arc<BatchedLink>| async move {
+            let paths = [&self.record, &self.history, &self.control, &self.retries].map(ZnodePath::as_str);
+            let (quorum_synced, entries) = join(link.quorum_sync_once(), link.get_all(&paths)).await;
+            quorum_synced?;
+            let [record, history, control, retries] = existing(entries?)?;
+            Ok(Entries { record, history, control, retries })
+        };
+        Ok(self.decode_stored(self.request("reading", read).await?)?.control_node)
+    }
+
+    /// Adds the retries to `entries`. Only a job with a control node can have any, so other jobs send no request.
+    async fn with_retries(&self, link: &BatchedLink, mut entries: Entries) -> Result<Entries, Fault> {
+        if entries.control.is_some() {
+            entries.retries = none_if_missing(link.get(self.retries.as_str()).await)?;
+        }
+        Ok(entries)
     }
 
     /// Pipelines `reads` after a quorum sync. If `is_timed` is set, a write that reveals the leader's time replaces the quorum
@@ -167,13 +210,43 @@ impl Nodes {
         self.request("writing the schedule of", write).await.map(drop)
     }
 
-    fn decode_stored(&self, [entry, history, control]: [Option<Entry>; 3]) -> Result<StoredJob> {
-        let record = self.decode(entry.as_ref())?;
-        let control_node =
-            ControlNode::new(self.decode_control(control.as_ref())?, control.as_ref(), history.as_ref());
-        let history = history.map(|entry| History::decode(self.history.as_str(), &entry.data)).transpose()?;
+    /// Creates an empty history if this is a new key of a job that has other keys, so that the key can be paused before its run.
+    /// Returns `false` for any other path. Sets `is_sent` before it sends a write.
+    pub(super) async fn add_key(&self, is_sent: &AtomicBool) -> Result<bool> {
+        let Some(parent) = &self.job.parent().filter(|_| is_key(name_of(self.job.as_str()))) else {
+            return Ok(false);
+        };
+        let data = &History::default().encode();
+        let add = |link: Arc<BatchedLink>| async move {
+            let has_keys = match none_if_missing(link.children(parent.as_str()).await) {
+                Err(Fault::Refused(Refusal::TooManyChildren(_))) => true,
+                names => names?.iter().flatten().any(|name| is_key(name)),
+            };
+            if !has_keys {
+                return Ok(false);
+            }
+            let writes = [
+                Write::Create { path: self.job.as_str(), data: b"", mode: NodeMode::Container },
+                Write::Create { path: self.history.as_str(), data, mode: NodeMode::Persistent },
+            ];
+            let has_directory = none_if_missing(link.get(self.job.as_str()).await)?.is_some();
+            is_sent.store(true, Ordering::Relaxed);
+            match link.multi(&writes[usize::from(has_directory)..]).await.map_err(|fault| fault.fault) {
+                // Ignore a conflict, because the caller reads the job again.
+                Ok(_) | Err(Fault::Refused(Refusal::NodeExists | Refusal::NoNode)) => Ok(true),
+                Err(fault) => Err(fault),
+            }
+        };
+        self.request("controlling", add).await
+    }
+
+    fn decode_stored(&self, entries: Entries) -> Result<StoredJob> {
+        let record = self.decode(entries.record.as_ref())?;
+        let control_node = ControlNode::new(self.decode_control(&entries, record.as_ref())?, &entries);
+        let history =
+            entries.history.map(|entry| History::decode(self.history.as_str(), &entry.data)).transpose()?;
         let history = history.filter(|_| record.is_some()).unwrap_or_default();
-        Ok(StoredJob { record, history, version: entry.map(|entry| entry.version), control_node })
+        Ok(StoredJob { record, history, version: entries.record.map(|entry| entry.version), control_node })
     }
 
     /// Returns whether somebody holds the mutex.
@@ -199,17 +272,30 @@ impl Nodes {
         Ok(None)
     }
 
-    /// Deletes the adoptions, the record and the history, and returns the control node's entry if there is one. Sets `is_sent`
-    /// before it sends a request.
+    /// Deletes all nodes but the control node, and returns that node's entry if there is one. Sets `is_sent` before it sends a
+    /// request.
     pub(super) async fn delete(&self, is_sent: &AtomicBool) -> Result<Option<Entry>> {
+        let first_seen = &OnceLock::new();
         let delete = |link: Arc<BatchedLink>| async move {
             is_sent.store(true, Ordering::Relaxed);
+            let created = match none_if_missing(link.get_quorum_synced(self.record.as_str()).await) {
+                // Go on without the permission to read the record, which deleting it does not need.
+                Err(Fault::Refused(_)) => Some(0),
+                entry => entry?.map(|entry| entry.czxid),
+            };
+            // A newer record shows that a delete whose response was lost has been applied, and that the job has started again.
+            if *first_seen.get_or_init(|| created) != created && created.is_some() {
+                return Ok(Some(None));
+            }
+            let record =
+                async { if created.is_some() { link.delete(self.record.as_str()).await } else { Ok(()) } };
             // Delete the history last, because its deletion wakes the `serve` loops (`watch.rs`), which must then find the record
             // gone.
-            let [adoptions, record, history] =
-                [&self.adoptions, &self.record, &self.history].map(|node| link.delete(node.as_str()));
-            let (control, adoptions, record, history) =
-                join4(link.get(self.control.as_str()), adoptions, record, history).await;
+            let [adoptions, retries, history] =
+                [&self.adoptions, &self.retries, &self.history].map(|node| link.delete(node.as_str()));
+            let (control, adoptions, retries, record, history) =
+                join5(link.get(self.control.as_str()), adoptions, retries, record, history).await;
+            none_if_missing(retries)?;
             none_if_missing(adoptions)?;
             none_if_missing(history)?;
             if let Err(Fault::Refused(Refusal::NotEmpty)) = record {
@@ -235,8 +321,14 @@ impl Nodes {
         self.request("deleting", delete).await.map(drop)
     }
 
-    pub(super) fn decode_control(&self, entry: Option<&Entry>) -> Result<Control> {
-        entry.map_or(Ok(Control::default()), |entry| Control::decode(self.control.as_str(), &entry.data))
+    /// Decodes the control state. Retries that do not belong to the run `last` are left out.
+    pub(super) fn decode_control(&self, entries: &Entries, last: Option<&Record>) -> Result<Control> {
+        let Some(control) = &entries.control else { return Ok(Control::default()) };
+        let retries =
+            entries.retries.as_ref().map(|entry| Retries::decode(self.retries.as_str(), &entry.data));
+        let retries =
+            retries.transpose()?.filter(|retries| last.is_some_and(|last| retries.applies_to(last)));
+        Ok(Control { retries, ..Control::decode(self.control.as_str(), &control.data)? })
     }
 
     pub(super) fn decode(&self, entry: Option<&Entry>) -> Result<Option<Record>> {
@@ -268,6 +360,14 @@ pub(super) fn first_set(written: &[Written]) -> Option<(i32, i64)> {
         Written::Set { version, mtime, .. } => Some((*version, *mtime)),
         Written::Created { .. } | Written::Other => None,
     })
+}
+
+/// Returns the results of `N` reads, with `None` for each missing node.
+pub(super) fn existing<const N: usize>(
+    found: Vec<Result<Entry, Fault>>,
+) -> Result<[Option<Entry>; N], Fault> {
+    let entries: Vec<_> = found.into_iter().map(none_if_missing).collect::<Result<_, _>>()?;
+    entries.try_into().map_err(|_| Fault::Unknown)
 }
 
 pub(super) fn none_if_missing<T>(answer: Result<T, Fault>) -> Result<Option<T>, Fault> {

@@ -14,8 +14,10 @@ impl Once {
     /// Pauses the job on all hosts, until [`resume`](Once::resume). Once this has returned, only a [trigger](Once::trigger) starts a
     /// run. One that is under way finishes. A paused job is not [overdue](super::JobStatus::overdue).
     ///
+    /// Each [key](Once::key) is paused separately. If the job has other keys, a key can be paused before its first run.
+    ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if no job has been run or served at this path and key; nothing is created then. `TIMEOUT`, with a timeout of 0
+    /// `INVALID_ARGUMENT` if no job has been run or served at this path; nothing is created then. `TIMEOUT`, with a timeout of 0
     /// `CONNECTION_LOST`, if there is no connection; `INDETERMINATE` if the timeout passes after the request was sent; `BAD_DATA`,
     /// `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
@@ -32,11 +34,18 @@ impl Once {
         self.operator_op("paused", |nodes, is_sent| async move {
             let since = nodes.time().await?.unwrap_or_default();
             let pause = Pause { since, by: nodes.context.options().identity.to_string() };
-            change_job(&nodes, &is_sent, |ObservedJob { control, .. }| Control {
+            let paused = |ObservedJob { control, .. }| Control {
                 pause: control.pause.or_else(|| Some(pause.clone())),
                 ..control
-            })
-            .await
+            };
+            loop {
+                let changed = change_job(&nodes, &is_sent, paused).await;
+                let is_unknown =
+                    changed.as_ref().is_err_and(|error| error.code() == ErrorCode::InvalidArgument);
+                if !is_unknown || !nodes.add_key(&is_sent).await? {
+                    return changed;
+                }
+            }
         })
     }
 
@@ -44,7 +53,7 @@ impl Once {
     /// [`max_delay`](Once::max_delay).
     ///
     /// # Errors
-    /// As for [`pause`](Once::pause).
+    /// As for [`pause`](Once::pause), and `INVALID_ARGUMENT` for a key that has never been run or paused.
     ///
     /// # Cancel safety
     /// Safe: the job is resumed or not.
@@ -64,10 +73,11 @@ impl Once {
     /// Makes one more run due, even if the job is done, paused or given up. A replica that [serves](Once::serve) the job starts it at
     /// once; otherwise the next client that asks does. This does not wait for the run, and the schedule stays as it is.
     ///
-    /// All triggers before that run starts count as one. A trigger during a run asks for another.
+    /// All triggers before that run starts count as one. A trigger during a run asks for another. A run that a planned
+    /// stop interrupts gives its trigger back, up to three times.
     ///
     /// # Errors
-    /// As for [`pause`](Once::pause).
+    /// As for [`resume`](Once::resume).
     ///
     /// # Cancel safety
     /// Safe: the job is triggered or not.
@@ -82,9 +92,9 @@ impl Once {
         self.operator_op("triggered", |nodes, is_sent| async move {
             // When retrying after a lost response, don't trigger again if a run has started meanwhile. That run satisfies this
             // call, whether or not the lost write was applied.
-            change_job(&nodes, &is_sent, |found| Control {
-                is_triggered: found.control.is_triggered || !found.has_started_since_lost_reply,
-                ..found.control
+            change_job(&nodes, &is_sent, |found| match found.has_started_since_lost_reply {
+                true => found.control,
+                false => found.control.with_trigger(),
             })
             .await
         })
@@ -110,13 +120,13 @@ impl Once {
         self.operator_op("forgotten", |nodes, is_sent| async move {
             let Some(entry) = nodes.delete(&is_sent).await? else { return Ok(()) };
             // Delete a control node that cannot be decoded, so that `forget` also repairs a corrupt job.
-            if nodes.decode_control(Some(&entry)).is_err() {
+            if Control::decode(nodes.control.as_str(), &entry.data).is_err() {
                 return nodes.delete_control().await;
             }
             // Clear the control state, unless the job is paused or has a record again. A new record means that another client has
             // already started the next run, whose attempt must stay counted.
-            control_node::update(&nodes, &is_sent, |ObservedJob { control, has_run, .. }| {
-                Ok(if has_run || control.pause.is_some() { control } else { Control::default() })
+            control_node::update(&nodes, &is_sent, |ObservedJob { control, record, .. }| {
+                Ok(if record.is_some() || control.pause.is_some() { control } else { Control::default() })
             })
             .await
         })

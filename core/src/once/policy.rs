@@ -1,7 +1,7 @@
 //! Decides whether to run a job, by applying the caller's options and the control state to its [`Recurrence`]. Times are
 //! milliseconds since 1970, by the leader's clock.
 //!
-//! - A scheduled time that is older than `max_delay` is skipped.
+//! - A scheduled time that is older than `max_delay` is skipped. For the retries of a triggered run, it counts from that run.
 //! - A new schedule counts from its adoption, which is when a client first used it. If a run was already due under the old
 //!   schedule or period, it still takes place.
 //! - `serve` keeps the time itself, so it needs none of the allowances for a cron that starts the job early or late.
@@ -12,6 +12,7 @@ use super::control::{Attempts, Control};
 use super::history::History;
 use super::record::{Progress, Record};
 use super::recurrence::{MAX_CLOCK_DIFFERENCE, Recurrence, tolerance};
+use super::retries::Retries;
 use super::schedule::Schedule;
 use super::skip::SkipReason;
 use crate::util::time::Instant;
@@ -31,6 +32,10 @@ pub(super) struct Policy {
     /// Set once `serve` has seen a record of a run. If the record is later missing, the job was forgotten and is due at once,
     /// whereas a new job waits for its first scheduled time.
     pub(super) has_seen_run: bool,
+    /// The latest time at which `serve` knows that no run was due.
+    pub(super) idle_at: Option<Instant>,
+    /// The client's count of server rollbacks when the job was last read.
+    pub(super) rollbacks: u64,
     /// The caller will not ask again, so its timeout is extended to reach a scheduled time.
     pub(super) asks_once: bool,
 }
@@ -44,8 +49,20 @@ impl Policy {
             attempts: None,
             serving_since: None,
             has_seen_run: false,
+            idle_at: None,
+            rollbacks: 0,
             asks_once: false,
         }
+    }
+
+    /// Notes whether the job has a record. If the servers have lost their data, a missing record is not the work of `forget`. `serve`
+    /// then goes on as if it had started when the job was last idle, so that it repeats no earlier time and misses no later one.
+    pub(super) fn note_record(&mut self, exists: bool, rollbacks: u64) {
+        if std::mem::replace(&mut self.rollbacks, rollbacks) != rollbacks {
+            self.has_seen_run = false;
+            self.serving_since = self.idle_at.or(self.serving_since);
+        }
+        self.has_seen_run |= exists;
     }
 
     /// Returns the caller's encoded schedule if it is new: the job has never run, or its last run used a period or a different
@@ -72,13 +89,20 @@ impl Policy {
 
     /// Returns whether a run is due for a call made at `asked`, assuming that no client is running the job at `now`. Scheduled
     /// times up to the [`cutoff`] are ignored.
-    pub(super) fn is_due(&self, last: Option<&Record>, cutoff: Option<i64>, asked: i64, now: i64) -> bool {
+    pub(super) fn is_due(
+        &self,
+        last: Option<&Record>,
+        control: &Control,
+        cutoff: Option<i64>,
+        asked: i64,
+        now: i64,
+    ) -> bool {
         let has_come = |time: Option<i64>| time.is_some_and(|time| time <= asked);
         let counts =
             self.rule.schedule().zip(cutoff).is_none_or(|(schedule, cutoff)| has_come(schedule.next(cutoff)));
         let is_served = self.serving_since.is_some();
         match last {
-            _ if self.is_too_late(now.max(asked)) => false,
+            _ if self.is_too_late(control, now.max(asked)) => false,
             None => counts || !is_served || self.has_seen_run,
             Some(last) if last.progress == Progress::Running || self.rule.is_from_future(last, now) => true,
             Some(last) if is_served => counts && has_come(self.rule.next(last).map(|(time, _)| time)),
@@ -127,7 +151,7 @@ impl Policy {
         let mut record = self.rule.run(last, asked, now, by);
         let every = self.rule.every();
         match last.filter(|last| self.rule.is_timed() && !self.rule.is_from_future(last, now)) {
-            Some(last) if self.is_same_occurrence(last, asked, now) => {
+            Some(last) if self.is_same_occurrence(last, control, asked, now) => {
                 record.scheduled = last.scheduled(every);
                 // Keep `began` strictly increasing, even if a new leader's clock is behind. It identifies the run, and moving it
                 // back could make the same scheduled time due again.
@@ -137,14 +161,22 @@ impl Policy {
             // triggered run, or one that `serve` starts after a pause, must not shift it.
             Some(last) if every > 0 && (control.is_triggered || self.is_served_in_time(last, asked)) => {
                 let before = last.scheduled(every);
-                record.scheduled = before + ((asked - before) / every).max(1) * every;
+                let early = if self.serving_since.is_some() { 0 } else { tolerance(every) };
+                record.scheduled = before + ((asked + early - before) / every).max(1) * every;
             }
             _ => {}
         }
         let count = self.attempts_so_far(last, control, asked, now).map_or(0, |attempts| attempts.count);
         let count = count.saturating_add(1);
         let attempts = self.attempts.map(|limit| Attempts { run: record.began, count, limit, failed: None });
-        (record, Control { is_triggered: false, ..control.with_attempts(attempts) })
+        let is_retry = last.is_some_and(|last| self.is_same_occurrence(last, control, asked, now));
+        // A trigger that was given back takes its count of stops into the next time, or it could keep a paused job running forever.
+        let so_far = control.retries.filter(|retries| is_retry || retries.has_returned_trigger);
+        let Retries { stops, triggered, .. } = so_far.unwrap_or_default();
+        let triggered = (control.is_triggered && self.rule.is_timed()).then_some(record.began).or(triggered);
+        let retries = Retries { run: record.began, stops, triggered, has_returned_trigger: false };
+        let retries = (stops > 0 || triggered.is_some()).then_some(retries);
+        (record, Control { is_triggered: false, retries, ..control.with_attempts(attempts) })
     }
 
     /// Returns whether `serve` starts a run in the first 5/8 of a period. A later run shifts the periods, as it does for any other
@@ -184,25 +216,29 @@ impl Policy {
         now: i64,
     ) -> Option<Attempts> {
         let last = last?;
-        let is_current =
-            |_: &Attempts| self.is_same_occurrence(last, asked, now) && !self.rule.is_from_future(last, now);
+        let is_current = |_: &Attempts| {
+            self.is_same_occurrence(last, control, asked, now) && !self.rule.is_from_future(last, now)
+        };
         control.attempts_of(last).filter(is_current)
     }
 
     /// Returns whether a run would be for the same scheduled time, period or key as the last one.
-    fn is_same_occurrence(&self, last: &Record, asked: i64, now: i64) -> bool {
+    fn is_same_occurrence(&self, last: &Record, control: &Control, asked: i64, now: i64) -> bool {
         let Some((next, _)) = self.rule.next(last) else { return true };
         match self.rule {
-            Recurrence::Every(every) if self.serving_since.is_none() => asked < next - every / 4,
+            Recurrence::Every(every) if self.serving_since.is_none() => {
+                asked < earliest_call(next, every, last, control)
+            }
             Recurrence::Every(_) => asked < next,
             Recurrence::Never | Recurrence::Schedule(_) => now < next,
         }
     }
 
-    pub(super) fn is_too_late(&self, now: i64) -> bool {
+    pub(super) fn is_too_late(&self, control: &Control, now: i64) -> bool {
+        let triggered = control.retries.and_then(|retries| retries.triggered);
         let limit = self.rule.schedule().zip(self.max_delay);
         limit.is_some_and(|(schedule, max_delay)| {
-            schedule.latest(now).is_some_and(|time| now - time > max_delay)
+            schedule.latest(now).max(triggered).is_some_and(|time| now.saturating_sub(time) > max_delay)
         })
     }
 
@@ -229,6 +265,22 @@ impl Policy {
             None => self.rule.next(last?).map(|(time, _)| time),
         }
     }
+}
+
+/// Returns the time from which a call from outside is meant for the period at `next`, and no longer for that of the run `last`.
+///
+/// That is normally a quarter of a period early, to allow for an imprecise cron. But an operator may repeat a run at any hour, and that
+/// must not use up the next period.
+fn earliest_call(next: i64, every: i64, last: &Record, control: &Control) -> i64 {
+    let usual = next - every / 4;
+    let earliest = match control.retries.and_then(|retries| retries.triggered) {
+        // Allow only the small tolerance, but expect a cron that started the last run early to be as early again.
+        _ if control.is_triggered => last.began + every - tolerance(every),
+        // The call is either a retry of the triggered run or an early cron, so choose the nearer one.
+        Some(_) => last.began + (next - last.began) / 2,
+        None => usual,
+    };
+    earliest.clamp(usual, next - tolerance(every))
 }
 
 /// Returns the earliest time for the next attempt. If the recorded failure lies far in the future, a wrong clock wrote it, and no

@@ -7,6 +7,7 @@ use super::control::Control;
 use super::history::History;
 use super::record::Record;
 use super::recurrence::Recurrence;
+use super::retries::Retries;
 use super::schedule::Schedule;
 use super::skip::SkipReason;
 use crate::error::Result;
@@ -22,6 +23,7 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         "runs 1 - - 7 -",
         "schedules 1 5;9 UTC 0 4 * * *;7 Asia/Tokyo @daily",
         "control 1;attempts 2 3 1789990000123 -;triggered;paused 1789990000456 ops-1:4711",
+        "retries 1 1789990000123 2 1789990000001 returned",
     ]
     .map(Vec::from)
     .into()
@@ -32,6 +34,13 @@ pub(crate) fn check(data: &[u8]) -> Result<()> {
         .or_else(|_| check_history(data))
         .or_else(|_| check_adoptions(data))
         .or_else(|_| check_control(data))
+        .or_else(|_| check_retries(data))
+}
+
+fn check_retries(data: &[u8]) -> Result<()> {
+    let retries = Retries::decode("/a", data)?;
+    assert_eq!(Retries::decode("/a", &retries.encode()).expect("read again"), retries);
+    Ok(())
 }
 
 fn check_control(data: &[u8]) -> Result<()> {

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use super::control::Control;
 use super::control_node::{ControlChange, ControlNode, is_conflict};
+use super::ending::{End, Outcome, Start};
 use super::history::History;
 use super::nodes::{Nodes, StoredJob, first_set};
 use super::record::Record;
@@ -46,42 +47,42 @@ impl RecordNode {
         Ok(RecordNode { nodes, lock, version: stored.version, control_node: stored.control_node.clone() })
     }
 
-    /// Writes the record of a run that has succeeded, and the history. Drops the count of attempts.
+    /// Stores that the run has succeeded, with the history.
     ///
     /// # Errors
     /// Those of [`write`](RecordNode::write).
-    pub(super) async fn write_success(&mut self, run: &Record, history: &History) -> Result<()> {
-        while self.control_node.control.attempts.is_some() {
-            if self.try_write(Some(run), history, self.control_node.control.with_attempts(None)).await? {
+    pub(super) async fn write_success(&mut self, start: &Start, history: &History) -> Result<()> {
+        let record = loop {
+            let Outcome { record, control } = start.outcome(End::Success, &self.control_node.control);
+            // Leave the control state alone if the run has no part in it. Otherwise a planned stop may have changed it, which only
+            // a conditional write detects.
+            if control == self.control_node.control && !start.may_give_back() {
+                break record;
+            }
+            if self.try_write(record.as_ref(), history, control).await? {
                 return Ok(());
             }
-            self.control_node = self.nodes.stored_for_holder().await?.control_node;
-        }
+            self.control_node = self.nodes.control_for_holder().await?;
+        };
         let history = history.encode();
-        while self.transact(Some(run), ExtraWrites::History(&history)).await?.is_none() {}
+        while self.transact(record.as_ref(), ExtraWrites::History(&history)).await?.is_none() {}
         Ok(())
     }
 
-    /// Undoes the start of a run, by restoring the previous record `last` and the control state `before`. Does nothing if the job
-    /// has been forgotten since.
+    /// Undoes the start of a run. Does nothing if the job has been forgotten since.
     ///
     /// # Errors
     /// Those of [`write`](RecordNode::write).
-    pub(super) async fn restore(
-        &mut self,
-        last: Option<&Record>,
-        history: &History,
-        before: &Control,
-    ) -> Result<()> {
+    pub(super) async fn restore(&mut self, start: &Start) -> Result<()> {
         while self.version.is_some() {
-            let control = self.control_node.control.with_start_undone(before);
+            let Outcome { record, control } = start.outcome(End::Withdrawal, &self.control_node.control);
             if control == self.control_node.control {
-                return self.write(last).await.map(drop);
+                return self.write(record.as_ref()).await.map(drop);
             }
-            if self.try_write(last, history, control).await? {
+            if self.try_write(record.as_ref(), &start.history, control).await? {
                 break;
             }
-            self.control_node = self.nodes.stored_for_holder().await?.control_node;
+            self.control_node = self.nodes.control_for_holder().await?;
         }
         Ok(())
     }

@@ -6,11 +6,11 @@ use std::time::SystemTime;
 
 use tokio::sync::oneshot;
 
-use super::control::{Attempts, Control};
 use super::control_node;
+use super::ending::{End, Start};
 use super::history::History;
 use super::nodes::Nodes;
-use super::record::{Progress, Record, system_time};
+use super::record::system_time;
 use super::record_node::RecordNode;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -53,21 +53,11 @@ pub struct OnceRun {
 
 debug_fields!(OnceRun, guard);
 
-/// The data that is written when a run begins.
-#[derive(Clone, Debug)]
-pub(super) struct Start {
-    pub(super) record: Record,
-    pub(super) history: History,
-    pub(super) control: Control,
-    /// The previous record and control state, kept so that the start can be undone.
-    pub(super) last: Option<Record>,
-    pub(super) last_control: Control,
-}
-
 /// The details of a run that are attached to the held node of the job's mutex; see [`JobRun`].
 struct StartedRun {
     due: Option<SystemTime>,
-    attempt: Option<Attempts>,
+    /// `None` if a planned stop has nothing to give back, or has already begun to do so.
+    start: parking_lot::Mutex<Option<Start>>,
     job: ZnodePath,
     /// Weak to avoid a reference cycle: the client owns the held node, which owns this struct.
     context: Weak<Context>,
@@ -79,10 +69,12 @@ impl JobRun for StartedRun {
         self.due
     }
 
-    /// Subtracts this run from the attempt count, so that restarts during deployments cannot use up a job's attempts. A run
-    /// that has already lost its mutex has failed for that reason, and still counts.
+    /// Stores [`End::Stop`], so that a deployment costs a job neither an attempt nor a trigger. A run that has already lost its
+    /// mutex has failed for that reason.
     fn note_cut_short(&self, mutex: &Arc<HeldNode>) {
-        let Some((attempt, context)) = self.attempt.zip(self.context.upgrade()) else { return };
+        // Keep this locked to the end, so that a second caller cannot release the mutex before the write has its own guard.
+        let mut pending = self.start.lock();
+        let Some((start, context)) = pending.take().zip(self.context.upgrade()) else { return };
         // Keep the mutex until the write ends, or a host that stands by would read the old count and skip the job.
         let Some(guard) = mutex.join().map(|hold| Guard::new(context.clone(), hold)) else { return };
         let (nodes, session) = (Nodes::new(context.clone(), &self.job), self.session.clone());
@@ -91,10 +83,15 @@ impl JobRun for StartedRun {
             let uncounting = Box::pin(async move {
                 let is_sent = AtomicBool::new(false);
                 let updated = control_node::update(&nodes, &is_sent, |found| {
-                    Ok(found.control.without_attempt(attempt))
+                    let is_unfinished = found.record.as_ref() == Some(&start.record);
+                    Ok(if is_unfinished {
+                        start.outcome(End::Stop, &found.control).control
+                    } else {
+                        found.control
+                    })
                 });
                 if let Err(error) = updated.await {
-                    tracing::warn!(%error, "a job was told to stop, and its run counts as an attempt");
+                    tracing::warn!(%error, "a job was told to stop, and its run counts as a failure");
                 }
             });
             session.keep_while_reachable((guard, registration), uncounting).await;
@@ -112,8 +109,7 @@ struct Report {
     undelivered: Option<Registration>,
 }
 
-/// The outcomes of a run that are written to the record. A failure needs no write: other clients infer it from an unfinished
-/// record and a free mutex.
+/// The [ends](End) that the caller reports, and that change the record.
 #[derive(Clone, Copy, Debug)]
 enum RunEnd {
     Succeeded,
@@ -122,13 +118,14 @@ enum RunEnd {
 
 impl Report {
     async fn write(mut self, end: RunEnd) -> Result<()> {
-        let Start { record, history, last, last_control, .. } = self.start;
+        let start = &self.start;
         match end {
-            RunEnd::Withdrawn => self.node.restore(last.as_ref(), &history, &last_control).await,
+            RunEnd::Withdrawn => self.node.restore(start).await,
             RunEnd::Succeeded => {
                 let duration = Some(self.began.until(BootInstant::now()).as_millis() as i64);
-                let history = History { succeeded: Some(record.began), duration, ..history };
-                self.node.write_success(&Record { progress: Progress::Done, ..record }, &history).await
+                let history =
+                    History { succeeded: Some(start.record.began), duration, ..start.history.clone() };
+                self.node.write_success(start, &history).await
             }
         }
     }
@@ -145,7 +142,7 @@ impl OnceRun {
         let held_node = node.lock.held_node();
         held_node.set_job_run(Arc::new(StartedRun {
             due: is_timed.then(|| system_time(start.record.scheduled)),
-            attempt: start.control.attempts,
+            start: start.may_give_back().then(|| start.clone()).into(),
             job: node.nodes.job.clone(),
             context: Arc::downgrade(&node.nodes.context),
             session: held_node.session().clone(),
@@ -248,6 +245,15 @@ impl OnceRun {
     /// ```
     pub fn withdraw(&self) -> Op<()> {
         self.end(RunEnd::Withdrawn)
+    }
+
+    /// Reports a planned stop that only a binding can see, such as a signal. Call it before releasing the guard. The write goes on in
+    /// the background, and closing the client waits for it.
+    #[doc(hidden)]
+    pub fn note_planned_stop(&self) {
+        if let Ok(hold) = self.guard.hold() {
+            hold.held_node().note_job_cut_short();
+        }
     }
 
     fn end(&self, end: RunEnd) -> Op<()> {

@@ -121,13 +121,13 @@ impl Once {
         loop {
             let watched = watch.renew().await;
             let mut call =
-                Call::new(nodes.clone(), self.mutex(&nodes), policy.clone(), self.counted, Deadline::Never);
+                Call::new(nodes.clone(), self.mutex(&nodes), policy, self.counted, Deadline::Never);
             let turn = match watched {
                 Ok(()) => call.turn().await,
                 Err(error) => Err(error),
             };
-            policy.has_seen_run = call.policy.has_seen_run;
             let (soon, next) = (Instant::now() + Backoff::MIN, call.next_call());
+            policy = call.policy;
             let wake = match turn {
                 Ok(Ok(run)) => match run.guard().share() {
                     Some(guard) => dispatcher.offer_turn(Box::new(run), guard, &mut backoff).await?.max(soon),
@@ -137,6 +137,10 @@ impl Once {
                 Ok(Err(skip)) => {
                     if skip.why == SkipReason::Paused {
                         self.instruments.count_run(Run::Paused);
+                    }
+                    if skip.why != SkipReason::BackingOff {
+                        // Use the middle of the sleep, so that a clock error cannot move this past a scheduled time at either end.
+                        policy.idle_at = Some(call.asked + next.saturating_duration_since(call.asked) / 2);
                     }
                     backoff = Backoff::default();
                     next

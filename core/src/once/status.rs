@@ -72,26 +72,33 @@ impl JobStatus {
             Error::new(ErrorCode::NotAuthorized, message)
         };
         let now = if rule.is_timed() { nodes.time().await?.ok_or_else(refused)? } else { 0 };
-        let by_rule =
-            |rule| {
-                let policy = Policy { rule, ..policy };
-                let adopted = policy.new_schedule(last, history).and_then(|schedule| {
-                    adoptions.time_of(&schedule).or(last.map(|_| policy.adopted_at(now, Instant::now())))
-                });
-                let cutoff = adopted.and_then(|adopted| cutoff(last, history, adopted));
-                JobStatus::of(last.cloned(), history.clone(), running, &policy, cutoff, now)
-                    .with_control_state(last, &control_node.control, &policy, now)
-            };
+        let by_rule = |rule| {
+            let policy = Policy { rule, ..policy };
+            let adopted = policy.new_schedule(last, history).and_then(|schedule| {
+                adoptions.time_of(&schedule).or(last.map(|_| policy.adopted_at(now, Instant::now())))
+            });
+            let cutoff = adopted.and_then(|adopted| cutoff(last, history, adopted));
+            JobStatus::of(
+                last.cloned(),
+                history.clone(),
+                running,
+                &policy,
+                &control_node.control,
+                cutoff,
+                now,
+            )
+        };
         // Report the job as overdue only if it is overdue under every stored schedule, because a newly adopted schedule may have
         // been rolled back.
         Ok(newer.into_iter().map(by_rule).find(|status| !status.overdue).unwrap_or_else(|| by_rule(rule)))
     }
 
-    fn of(
+    pub(super) fn of(
         last: Option<Record>,
         history: History,
         running: bool,
         policy: &Policy,
+        control: &Control,
         cutoff: Option<i64>,
         now: i64,
     ) -> JobStatus {
@@ -101,7 +108,7 @@ impl JobStatus {
             None => last.as_ref().and_then(|last| rule.next(last)),
         };
         let next_due = match &last {
-            _ if policy.is_too_late(now) => policy.next_call(last.as_ref(), now),
+            _ if policy.is_too_late(control, now) => policy.next_call(last.as_ref(), now),
             None if next.is_none() => Some(rule.run(None, now, now, "").scheduled),
             Some(last) if last.progress == Progress::Running && !running => Some(last.scheduled),
             _ => next.map(|(time, _)| time),
@@ -125,7 +132,7 @@ impl JobStatus {
             last_success: ended.map(system_time),
             last_failure: history.failed.map(system_time),
             duration: history.duration.map(|duration| Duration::from_millis(duration.max(0) as u64)),
-            by: last.map(|last| last.by),
+            by: last.as_ref().map(|last| last.by.clone()),
             running,
             next_due: next_due.filter(|_| rule.is_timed()).map(system_time),
             overdue,
@@ -134,6 +141,7 @@ impl JobStatus {
             attempts: 0,
             given_up: false,
         }
+        .with_control_state(last.as_ref(), control, policy, now)
     }
 
     /// Fills in the fields that depend on the control state: pause, trigger and attempts. If the caller has not set `attempts`,
@@ -155,7 +163,7 @@ impl JobStatus {
         if !self.running && next.is_none_or(|time| now < time) {
             self.given_up = attempts.count >= policy.attempts.unwrap_or(attempts.limit);
             let retry = if self.given_up { i64::MAX } else { retry_time(attempts, now) };
-            if !policy.is_too_late(now) {
+            if !policy.is_too_late(control, now) {
                 self.next_due = next.map(|time| system_time(time.min(retry)));
             }
         }
@@ -180,8 +188,15 @@ mod tests {
                 let last = Record { progress, ..rule.run(None, began, began, "a") };
                 for (now, overdue) in [(began, false), (next + GRACE, false), (next + GRACE + 1, true)] {
                     let policy = Policy::of(rule.clone());
-                    let status =
-                        JobStatus::of(Some(last.clone()), History::default(), running, &policy, None, now);
+                    let status = JobStatus::of(
+                        Some(last.clone()),
+                        History::default(),
+                        running,
+                        &policy,
+                        &Control::default(),
+                        None,
+                        now,
+                    );
                     assert_eq!((status.next_due, status.overdue), (Some(system_time(next)), overdue));
                 }
             }

@@ -309,7 +309,11 @@ impl Running {
             interrupted.extend(told.map(|it| it.node().clone()));
         }
         let holds: Vec<_> = chosen().map(|function| function.hold.clone()).collect();
+        // A job that cannot be told to stop keeps its lock, but it is interrupted all the same if the grace period ends first.
+        let untold = functions().filter(|it| !it.can_stop && is_chosen(it));
+        let untold: Vec<_> = untold.map(|it| it.node().clone()).collect();
         drop((interrupted, entries));
+        untold.iter().for_each(HeldNode::note_job_cut_short);
         holds.iter().filter(|hold| !hold.has_ended()).for_each(|hold| cut_short(hold.held_node()));
     }
 

@@ -227,7 +227,7 @@ fn a_path_that_is_no_job_is_refused_and_stays_empty() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     run(&client.once("/keyed").key("a")).succeed().wait().unwrap();
-    for job in [client.once("/misspelt"), client.once("/keyed"), client.once("/keyed").key("b")] {
+    for job in [client.once("/misspelt"), client.once("/keyed"), client.once("/misspelt").key("a")] {
         for operation in [Once::pause, Once::resume, Once::trigger] {
             let error = operation(&job).wait().unwrap_err();
             assert_eq!(error.code(), ErrorCode::InvalidArgument);
@@ -238,10 +238,107 @@ fn a_path_that_is_no_job_is_refused_and_stays_empty() {
 }
 
 #[test]
+fn a_new_key_beside_others_can_be_paused_before_its_run() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let [old, new] = ["a", "b/c"].map(|key| client.once("/job").key(key));
+    run(&old).succeed().wait().unwrap();
+    for operation in [Once::resume, Once::trigger] {
+        assert_eq!(operation(&new).wait().unwrap_err().code(), ErrorCode::InvalidArgument);
+    }
+    new.pause().wait().unwrap();
+    assert_eq!([&old, &new].map(skipped), [SkipReason::Done, SkipReason::Paused]);
+    new.resume().wait().unwrap();
+    run(&new).succeed().wait().unwrap();
+}
+
+/// Starts a run on a new client, and ends it as a deploy does.
+fn stop(sandbox: &Sandbox, job: impl Fn(&Client) -> Once) {
+    let client = sandbox.client();
+    run(&job(&client)).note_planned_stop();
+    client.close().wait().unwrap();
+}
+
+#[test]
+fn the_fourth_planned_stop_uses_its_attempt_and_the_count_leaves_no_node() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let job = |client: &Client, key| client.once("/job").key(key).attempts(1);
+    for attempts in [0, 0, 0, 1] {
+        stop(&sandbox, |client| job(client, "swept"));
+        assert_eq!(status(&job(&client, "swept")).attempts, attempts);
+    }
+    assert_eq!(skipped(&job(&client, "swept")), SkipReason::GivenUp);
+    assert_eq!(client.inspect_all("/job", Depth::All).wait().unwrap().len(), 1);
+    assert!(eventually(TIMEOUT, || {
+        client.sweep("/job", SweepOptions::new().once_older_than(Duration::ZERO)).wait().unwrap();
+        sandbox.children("/job").is_empty()
+    }));
+
+    let nodes = || sandbox.children("/job/key=a").into_iter().filter(|name| name != "lock").count();
+    stop(&sandbox, |client| job(client, "a"));
+    job(&client, "a").forget().wait().unwrap();
+    assert_eq!(nodes(), 0);
+    stop(&sandbox, |client| job(client, "a"));
+    run(&job(&client, "a")).succeed().wait().unwrap();
+    assert_eq!(nodes(), 2);
+}
+
+#[test]
+fn a_run_that_succeeds_after_it_was_told_to_stop_uses_its_own_trigger_but_no_new_one() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    for job in [client.once("/a"), client.once("/b").every(DAY).attempts(1)] {
+        run(&job).succeed().wait().unwrap();
+        for is_triggered_again in [false, true] {
+            job.trigger().wait().unwrap();
+            let running = run(&job);
+            running.note_planned_stop();
+            assert!(eventually(TIMEOUT, || status(&job).triggered));
+            job.pause().wait().unwrap();
+            if is_triggered_again {
+                job.trigger().wait().unwrap();
+            }
+            running.succeed().wait().unwrap();
+            assert_eq!(status(&job).triggered, is_triggered_again);
+        }
+    }
+}
+
+#[test]
+fn a_triggered_run_is_retried_although_its_time_is_older_than_max_delay() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").schedule(LEAP_DAYS).max_delay(Duration::from_secs(120));
+    assert_eq!(skipped(&job), SkipReason::Done);
+    job.trigger().wait().unwrap();
+    fail(&job);
+    fail(&job);
+    job.forget().wait().unwrap();
+    assert!(sandbox.children("/job").iter().all(|name| name == "lock"));
+}
+
+#[test]
+fn a_forget_whose_reply_is_lost_keeps_the_next_run() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let (job, operator) = (sandbox.client().once("/job"), sandbox.client_through(&proxy).once("/job"));
+    run(&job).succeed().wait().unwrap();
+    proxy.refuse_new();
+    let rule = proxy.swallow_reply(Op::Delete, 4);
+    let mut forgetting = operator.forget();
+    assert!(forgetting.wait_for(Duration::ZERO).is_none() && rule.wait_fired(TIMEOUT));
+    run(&job).succeed().wait().unwrap();
+    proxy.refuse(false);
+    forgetting.wait_for(TIMEOUT).unwrap().unwrap();
+    assert_eq!(skipped(&job), SkipReason::Done);
+}
+
+#[test]
 fn controlling_a_job_takes_no_permission_to_delete() {
     const ALL_BUT_DELETE: i32 = 0b1_0111;
     let sandbox = Sandbox::new();
     let job = sandbox.client().once("/job").attempts(3);
+    stop(&sandbox, |client| client.once("/job").attempts(3));
     let running = run(&job);
     sandbox.observer.set_permissions(&sandbox.path("/job"), ALL_BUT_DELETE).unwrap();
     running.succeed().wait().unwrap();

@@ -195,3 +195,26 @@ fn a_raised_epoch_keeps_tokens_growing_and_does_not_hide_the_restore() {
     assert!(lock(&client, "/lock").token() > token);
     assert_eq!(counter.add(1).wait().unwrap(), 2);
 }
+
+#[test]
+fn a_served_schedule_repeats_no_run_when_its_record_is_lost() {
+    let server = start(1);
+    back_up(&server);
+    let proxy = Proxy::start(&server.host(0)).unwrap();
+    let builder = Client::builder(proxy.address()).session_timeout(SHORT_SESSION);
+    let client = builder.connect_timeout(TIMEOUT).connect().wait().unwrap();
+    let job = client.once("/job").schedule("0 0 29 2 *");
+    job.begin_or_skip().wait().unwrap().unwrap().succeed().wait().unwrap();
+    proxy.clear_frames();
+    let _serving = job.run_loop().unwrap();
+    assert!(
+        proxy.wait_for(TIMEOUT, |frames| frames.iter().filter(|it| it.is_reply(Op::GetData)).count() >= 3)
+    );
+
+    restart(&server, restore);
+    // The replica stores its schedule if it decides to wait, and the history if it starts a run.
+    let observer = Observer::connect(&server.hosts()).unwrap();
+    let exists = |name| observer.data(&format!("/job/record.{name}")).unwrap().is_some();
+    assert!(eventually(TIMEOUT, || exists("schedules") || exists("history")));
+    assert!(!exists("history"));
+}

@@ -121,7 +121,7 @@ impl Node {
                 true
             }
             (Empty { .. } | OnceKey(_), once::LOCK, Empty { .. }) => is_key,
-            (Empty { .. } | OnceKey(_), once::HISTORY, _) => is_key,
+            (Empty { .. } | OnceKey(_), once::HISTORY | once::RETRIES, _) => is_key,
             _ => false,
         };
         self.parts.extend(is_part.then_some((child.path, child.version, child.czxid)));

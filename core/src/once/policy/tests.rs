@@ -30,7 +30,7 @@ impl Job {
     fn ask(&mut self, elapsed: i64) -> Result<i64, SkipReason> {
         let (night, last) = (at("2027-01-09T02:00Z"), self.last.as_ref());
         let now = night + elapsed;
-        let is_due = self.policy.is_due(last, None, now, now);
+        let is_due = self.policy.is_due(last, &self.control, None, now, now);
         if let Some(why) = self.policy.skip(is_due, last, &self.control, now, now) {
             return Err(why);
         }
@@ -175,4 +175,22 @@ fn a_retry_under_a_leader_whose_clock_is_behind_does_not_repeat_its_time() {
     let [mut job, _] = Job::nightly(None);
     assert_eq!(job.ask(0), Ok(0));
     assert_eq!([-SECOND, 0].map(|elapsed| job.succeed(elapsed)), [Ok(0), Err(Done)]);
+}
+
+#[test]
+fn after_a_rollback_serve_owes_only_the_times_since_it_was_last_idle() {
+    let [Job { mut policy, control, .. }, _] = Job::nightly(None);
+    let (night, deployed) = (at("2027-01-09T02:00Z"), Instant::now());
+    // The replica was deployed an hour before the first night.
+    let instant = |elapsed: i64| deployed + std::time::Duration::from_millis((HOUR + elapsed) as u64);
+    let is_due = |policy: &Policy, elapsed| {
+        let now = night + elapsed;
+        policy.is_due(None, &control, Some(policy.adopted_at(now, instant(elapsed))), now, now)
+    };
+    policy.note_record(true, 0);
+    policy.idle_at = Some(instant(HOUR));
+    policy.note_record(false, 0);
+    assert!(is_due(&policy, 2 * HOUR), "the job was forgotten");
+    policy.note_record(false, 1);
+    assert_eq!([2 * HOUR, DAY + HOUR].map(|elapsed| is_due(&policy, elapsed)), [false, true]);
 }
