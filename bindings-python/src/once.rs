@@ -127,6 +127,10 @@ impl OnceRun {
         Op::new(self.core.succeed(), timeout, none)
     }
 
+    fn note_planned_stop(&self) {
+        self.core.note_planned_stop();
+    }
+
     /// Reports that the job was not started, and releases the guard.
     fn withdraw(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.withdraw(), timeout, none)

@@ -50,6 +50,29 @@ def test_a_job_that_exits_after_ctrl_c_has_failed(client: Client) -> None:
     assert not is_done(client, "/job")
 
 
+@pytest.mark.parametrize(("name", "counts"), [("SIGTERM", False), ("SIGUSR1", True)])
+@pytest.mark.unix("signals")
+def test_a_cleanup_after_a_signal_to_shut_down_is_no_success(client: Client, name: str, counts: bool) -> None:
+    number = getattr(signal, name)
+
+    def work() -> None:
+        try:
+            signal.raise_signal(number)
+        except SystemExit:
+            # This job begins after the signal, so nothing interrupts it.
+            with pytest.raises(SystemExit):
+                client.once("/cleanup").run(sys.exit, TIMEOUT)
+            sys.exit(0)
+
+    before = signal.signal(number, lambda *_: sys.exit(0))
+    try:
+        with pytest.raises(SystemExit):
+            client.once("/job").run(work, TIMEOUT)
+    finally:
+        signal.signal(number, before)
+    assert (is_done(client, "/job"), is_done(client, "/cleanup")) == (counts, True)
+
+
 def _forgets_its_arguments(number: int, frame: object) -> None:
     del number, frame
     sys.exit(0)

@@ -9,8 +9,8 @@ from typing import Self, TypeVar
 from zkcoord import _work
 from zkcoord._block import Block
 from zkcoord._operations.block_exit import after_signals
-from zkcoord._operations.once import OnceOperations
-from zkcoord._operations.success import is_success, reporting_success
+from zkcoord._operations.once import OnceOperations, warns_about_a_duration
+from zkcoord._operations.success import reporting_success
 from zkcoord._operations.turn import TurnOperations
 from zkcoord.guard import Guard
 from zkcoord.job_status import JobStatus
@@ -166,16 +166,19 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """
         self._forget(timeout).wait()
 
+    @warns_about_a_duration
     def pause(self, timeout: float | timedelta | None = None) -> None:
         """Pauses the job on all hosts, until :meth:`resume`.
 
-        Once this has returned, only :meth:`trigger` starts a run. One that is under way finishes.
+        Once this has returned, only :meth:`trigger` starts a run. One that is under way finishes. Each key is paused
+        separately. If the job has other keys, a key can be paused before its first run.
 
         Args:
-            timeout: The seconds that the servers may take. ``None``: no limit; 0: try once.
+            timeout: The seconds that the servers may take. ``None``: no limit; 0: try once. It is not the length of
+                the pause, so passing it by position causes a warning.
 
         Raises:
-            InvalidArgument: No job has been run or served at this path and key. Nothing is created.
+            InvalidArgument: No job has been run or served at this path. Nothing is created.
             BadData: Another program has written the job's nodes.
             ZkcoordError: Otherwise as for :meth:`forget`.
 
@@ -192,7 +195,8 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             timeout: As for :meth:`pause`.
 
         Raises:
-            ZkcoordError: As for :meth:`pause`.
+            InvalidArgument: The job or its key has never been run, served or paused.
+            ZkcoordError: Otherwise as for :meth:`pause`.
 
         Example::
 
@@ -210,7 +214,8 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             timeout: As for :meth:`pause`.
 
         Raises:
-            ZkcoordError: As for :meth:`pause`.
+            InvalidArgument: The job or its key has never been run, served or paused.
+            ZkcoordError: Otherwise as for :meth:`pause`.
 
         Example::
 
@@ -264,7 +269,7 @@ class Turn(TurnOperations[Guard]):
     def __exit__(self, kind: object, exception: object = None, *_: object) -> None:
         self._scope.exit()
         try:
-            if not self._is_withdrawn and is_success(kind, exception):
+            if self._note_end(kind, exception):
                 with reporting_success(kind):
                     self._native.succeed(None).wait()
         finally:

@@ -205,3 +205,28 @@ def test_a_command_that_is_told_to_stop_uses_no_attempt(sandbox: Sandbox) -> Non
     running.signal(signal.SIGTERM)
     assert running.finish().code != 0
     assert run(sandbox, *job, "echo", "again") == (0, "again\n", "")
+
+
+def test_skip_ok_reports_no_success_for_a_failed_job_unless_it_is_paused(sandbox: Sandbox) -> None:
+    job = ["once", "--key", "v2", "--skip-ok", "/job"]
+    assert run(sandbox, *job, "--attempts", "1", "--", "false").code == 1
+    # Raise the count, so that the back-off lasts for minutes.
+    control = f"{sandbox.root}/job/key=v2/record.control"
+    sandbox.observer.set(control, sandbox.observer.data(control)[0].replace(b"attempts 1", b"attempts 8"))
+    for attempts, reason in (("8", "given up"), ("9", "not due yet")):
+        skipped = run(sandbox, *job, "--attempts", attempts, "--timeout", str(TIMEOUT), "--", "true")
+        assert (skipped.code, reason in skipped.err) == (75, True)
+    assert call(sandbox, "once", "--pause", "--key", "v2", "/job").code == 0
+    assert run(sandbox, *job, "--attempts", "1", "--", "true") == (0, "", "")
+
+
+def test_a_parent_and_a_new_key_are_explained(sandbox: Sandbox, client: Client) -> None:
+    client.once("/jobs/purge", key="a").run(lambda: None, TIMEOUT)
+    for words, code, hint in (
+        ("--status /jobs", 1, "has no run of its own"),
+        ("--status --key b /jobs/purge", 1, "has no run with the key b"),
+        ("--pause /jobs/purge", 1, "pass --key"),
+        ("--pause --key b /jobs/purge", 0, "has not run yet"),
+    ):
+        ran = call(sandbox, "once", *words.split())
+        assert (ran.code, hint in ran.out + ran.err) == (code, True), words

@@ -2,16 +2,46 @@
 
 from __future__ import annotations
 
+import functools
+import inspect
 import sys
 import traceback
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import timedelta
+from typing import Any, TypeVar, cast
 
 from zkcoord import _arguments, _zkcoord
+from zkcoord._operations.mistakes import warn_once
 from zkcoord._operations.owner import enclosing_functions
 from zkcoord._operations.recipe import Recipe
 from zkcoord._operations.run_loop import Run
 from zkcoord.job_status import JobStatus
+
+_Pause = TypeVar("_Pause", bound=Callable[..., Any])
+
+
+def warns_about_a_duration(pause: _Pause) -> _Pause:
+    """Makes ``pause`` warn about a positional timeout, because a rate limiter's ``pause`` takes a duration there."""
+
+    def check(arguments: tuple[object, ...]) -> None:
+        if any(arguments):
+            warn_once(
+                f"the job stays paused until resume(): {arguments[0]!r} is the timeout of the call, and not the "
+                "length of the pause; if that is what you mean, write pause(timeout=...)"
+            )
+
+    @functools.wraps(pause)
+    def call(self: object, *arguments: object, **keywords: object) -> object:
+        check(arguments)
+        return pause(self, *arguments, **keywords)
+
+    @functools.wraps(pause)
+    async def call_async(self: object, *arguments: object, **keywords: object) -> object:
+        check(arguments)
+        return await pause(self, *arguments, **keywords)
+
+    return cast("_Pause", call_async if inspect.iscoroutinefunction(pause) else call)
 
 
 class OnceOperations(Recipe[_zkcoord.Once]):

@@ -76,6 +76,7 @@ class Call(Generic[_T, _Guard]):
 
     def __init__(self, run: Run[_T], work: _zkcoord.Work, guard: _Guard, scope: FunctionScope) -> None:
         self._run, self._work, self._scope = run, work, scope
+        self._earlier = sys.exception()
         self.shard = work.shard
         self.guard = guard
         self.result: _T | None = None
@@ -85,12 +86,12 @@ class Call(Generic[_T, _Guard]):
         pass
 
     def __exit__(self, kind: object, error: BaseException | None, *_: object) -> bool:
-        if self._run._is_job and error is not None and is_success(kind, error):
+        if self._run._is_job and error is not None and is_success(kind, error, self._earlier):
             # The job's own sys.exit(0) takes effect once its success is recorded.
             self._run._failures.append(error)
             self._run.native.leave()
             error = None
-        elif self._run._is_job and error is not None and is_stop_request(error):
+        elif self._run._is_job and error is not None and is_stop_request(error, self._earlier):
             # Leave first, so that the core can tell this planned stop from a crash, which uses an attempt.
             self._run.native.leave()
         verdict = self._work.complete(_outcome(error), "" if error is None else _describe(error))

@@ -16,34 +16,38 @@ from zkcoord.errors import ForkedError
 _SHUTDOWN_SIGNALS = {getattr(signal, f"SIG{name}", None) for name in ("TERM", "INT", "HUP", "QUIT", "BREAK")}
 
 
-def is_success(kind: object, exception: object) -> bool:
+def is_success(kind: object, exception: object, earlier: BaseException | None = None) -> bool:
     """Returns ``True`` if the block has ended without an exception, or by its own ``sys.exit(0)``.
 
-    The same call in a signal handler, or after Ctrl-C, ends a job that was interrupted and has therefore failed.
+    The same call in a signal handler, or in the cleanup after a signal to shut down, ends a job that was interrupted.
+    ``earlier`` is the exception that was already being handled when the job began, and so has not interrupted it.
     """
     if not isinstance(exception, SystemExit):
         return kind is None
     is_zero = exception.code is None or (isinstance(exception.code, int) and exception.code == 0)
-    return is_zero and not _follows_ctrl_c(exception) and not _signal_handlers(exception)
+    return is_zero and not is_shutdown(exception, earlier) and not _signal_handlers(exception)
 
 
-def is_stop_request(exception: BaseException) -> bool:
-    """Returns ``True`` if the job was stopped from outside: by a cancellation, Ctrl-C, or a signal to shut down."""
-    if not isinstance(exception, SystemExit):
-        # asyncio is slow to import, and cannot have cancelled anything unless the program has imported it.
-        cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", KeyboardInterrupt)
-        return isinstance(exception, KeyboardInterrupt | cancelled)
-    return _follows_ctrl_c(exception) or any(map(_has_shutdown_signal, _signal_handlers(exception)))
+def is_shutdown(exception: object, earlier: BaseException | None) -> bool:
+    """Returns ``True`` if the exception ends the process because of Ctrl-C or another signal to shut down."""
+    cause: BaseException | None = exception if isinstance(exception, SystemExit | KeyboardInterrupt) else None
+    while cause is not None and cause is not earlier:
+        if isinstance(cause, KeyboardInterrupt) or any(map(_has_shutdown_signal, _signal_handlers(cause))):
+            return True
+        cause = cause.__context__
+    return False
+
+
+def is_stop_request(exception: BaseException, earlier: BaseException | None) -> bool:
+    """Returns ``True`` if ``serve`` was stopped from outside: by a cancellation or a signal to shut down."""
+    # asyncio is slow to import, and cannot have cancelled anything unless the program has imported it.
+    cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", KeyboardInterrupt)
+    return isinstance(exception, cancelled) or is_shutdown(exception, earlier)
 
 
 def reporting_success(kind: object) -> AbstractContextManager[None]:
     """Returns the context of the report. The ``sys.exit(0)`` of a child of ``fork()`` says nothing about the job."""
     return nullcontext() if kind is None else suppress(ForkedError)
-
-
-def _follows_ctrl_c(exception: BaseException) -> bool:
-    cause = exception.__context__
-    return cause is not None and (isinstance(cause, KeyboardInterrupt) or _follows_ctrl_c(cause))
 
 
 def _signal_handlers(exception: BaseException) -> list[FrameType]:

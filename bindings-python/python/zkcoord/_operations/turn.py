@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from datetime import datetime, timedelta
 from typing import Generic, Literal, TypeVar
 
@@ -9,6 +10,7 @@ from zkcoord import _arguments, _zkcoord
 from zkcoord._operations import PublicObject, public_name
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._operations.owner import FunctionScope
+from zkcoord._operations.success import is_shutdown, is_success
 
 _Guard = TypeVar("_Guard", bound=GuardOperations)
 
@@ -22,6 +24,7 @@ class TurnOperations(PublicObject, Generic[_Guard]):
         self._is_withdrawn = False
         self._scope = FunctionScope()
         self._can_stop = True
+        self._earlier = sys.exception()
         # Those of a NoTurn, for code that has not asked which of them it has.
         self.why: None = None
         self.by: None = None
@@ -35,6 +38,15 @@ class TurnOperations(PublicObject, Generic[_Guard]):
     def _start(self) -> None:
         self._scope.enter()
         self._native.start(self._scope.owner, self._can_stop)
+
+    def _note_end(self, kind: object, exception: object) -> bool:
+        """Tells the core if a signal has stopped the block. Returns ``True`` if there is a success to report."""
+        if is_shutdown(exception, self._earlier):
+            self._note_planned_stop()
+        return not self._is_withdrawn and is_success(kind, exception, self._earlier)
+
+    def _note_planned_stop(self) -> None:
+        self._native.note_planned_stop()
 
     def _withdraw(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.withdraw(_arguments.timeout(timeout))

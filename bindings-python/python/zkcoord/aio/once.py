@@ -7,8 +7,8 @@ from datetime import timedelta
 from typing import Self, TypeVar, overload
 
 from zkcoord import _arguments, _work
-from zkcoord._operations.once import OnceOperations
-from zkcoord._operations.success import is_success, reporting_success
+from zkcoord._operations.once import OnceOperations, warns_about_a_duration
+from zkcoord._operations.success import reporting_success
 from zkcoord._operations.turn import TurnOperations
 from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._block import Block
@@ -113,6 +113,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """Forgets all runs, so that the job is due at once. As :meth:`zkcoord.Once.forget`."""
         await result_of(self._forget(timeout))
 
+    @warns_about_a_duration
     async def pause(self, timeout: float | timedelta | None = None) -> None:
         """Pauses the job on all hosts. As :meth:`zkcoord.Once.pause`."""
         await result_of(self._pause(timeout))
@@ -146,7 +147,7 @@ class Turn(TurnOperations[Guard]):
     async def __aexit__(self, kind: object = None, exception: object = None, *_: object) -> None:
         self._scope.exit()
         try:
-            if not self._is_withdrawn and is_success(kind, exception):
+            if self._note_end(kind, exception):
                 with reporting_success(kind):
                     await result_of(self._native.succeed(None))
         finally:

@@ -119,7 +119,9 @@ def add_to(commands: options.Commands) -> None:
         help="record a run when it succeeds, or as soon as it starts; default: success",
     )
     parser.add_argument(
-        "--skip-ok", action="store_true", help="exit silently with 0 if it is not this host's turn"
+        "--skip-ok",
+        action="store_true",
+        help="exit silently with 0 if the job is done, paused or running elsewhere",
     )
     parser.add_argument(
         "--timeout",
@@ -197,9 +199,8 @@ def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.Locked
             with suppress(ZkcoordError):  # the reason why it cannot run is the more useful error
                 turn.withdraw()
         raise
-    if ended.on_request and given.attempts is not None and given.on == "success":
-        with suppress(ZkcoordError):  # a planned stop is no attempt, if the servers can still be told
-            turn.withdraw()
+    if ended.on_request:
+        turn._note_planned_stop()
     if ended.code == 0 and (ended.for_the_lock or ended.on_request):
         out.event("interrupted", f"{given.path}: the command was told to end, so the run has failed")
         return exit_codes.LOST
@@ -207,7 +208,9 @@ def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.Locked
 
 
 def _not_its_turn(given: argparse.Namespace, out: Console, turn: NoTurn) -> int:
-    if out.json or given.verbose or not (given.skip_ok or given.quiet):
+    # Never report success for a job that has failed, or `zkcoord once ... && ./serve` would go on without it.
+    is_ok = given.skip_ok and turn.why not in ("backing_off", "given_up")
+    if out.json or given.verbose or not (is_ok or given.quiet):
         who, since = printable(turn.by), _local(turn.since)
         reason = {
             "running": f"{who} is running it, since {since}",
@@ -220,7 +223,7 @@ def _not_its_turn(given: argparse.Namespace, out: Console, turn: NoTurn) -> int:
         if turn.why == "done" and not turn.by and given.max_delay is not None:
             text = f"{given.path}: the scheduled time {_local(turn.since)} is older than --max-delay"
         out.event("skipped", text, why=turn.why, by=turn.by, since=turn.since.isoformat())
-    return exit_codes.OK if given.skip_ok else exit_codes.TIMED_OUT
+    return exit_codes.OK if is_ok else exit_codes.TIMED_OUT
 
 
 def _print_next(given: argparse.Namespace, out: Console) -> int:
@@ -269,15 +272,21 @@ def _control(given: argparse.Namespace, client: Client, out: Console, timeout: f
         ),
     }[given.action]
     try:
-        change(timeout)
+        change(timeout=timeout)
     except InvalidArgument:
         key = "" if given.key is None else f" with the key {given.key}"
         advice = "check the path, the chroot and --key with zkcoord ls -r"
+        if given.key is None and _count_keys(given, client, timeout):
+            advice = (
+                "each of its keys is a job of its own, so pass --key; --pause accepts a key before its run"
+            )
         out.error("NOT_FOUND", f"no job has been run or served at {given.path}{key}; {advice}")
         return exit_codes.PROBLEMS_FOUND
     if given.action == "pause":
         with suppress(ZkcoordError):  # the job is paused, whether or not its status can be read
             status = job.status(timeout)
+            if given.key is not None and status.by is None:
+                text += f" for the key {given.key}, which has not run yet, so check its spelling"
             if status.running:
                 text += f"; the run on {printable(status.by or '-')} goes on until it ends"
             if status.triggered:
@@ -295,14 +304,26 @@ def _print_status(
             if kinds.is_missing(client, given.path, timeout):
                 fields.update(missing=True)
                 text = f"{given.path} does not exist: it is misspelled, or no run is recorded\n{text}"
-            elif given.key is None and status.next_due is None:
-                names = client.value(given.path).children(timeout=timeout)
-                if keys := sum(bool(kinds.JOB_KEY.match(f"/{name}")) for name in names):
+            elif given.key is not None:
+                text = (
+                    f"{given.path} has no run with the key {given.key}: list its keys with zkcoord ls\n{text}"
+                )
+            elif status.next_due is None:
+                if keys := _count_keys(given, client, timeout):
                     fields.update(keys=keys, overdue=False)
                     text = f"{given.path} has a status for each key: pass --key, or list them with zkcoord ls"
+                elif status.overdue:
+                    text = f"{given.path} has no run of its own: list the jobs below it with zkcoord ls -r\n{text}"
     times = {name: value.isoformat() for name, value in fields.items() if isinstance(value, datetime)}
     out.result({"path": given.path, **fields, **times}, text)
     return exit_codes.PROBLEMS_FOUND if fields["overdue"] else exit_codes.OK
+
+
+def _count_keys(given: argparse.Namespace, client: Client, timeout: float) -> int:
+    with suppress(NotAuthorized):
+        names = client.value(given.path).children(timeout=timeout)
+        return sum(bool(kinds.JOB_KEY.match(f"/{name}")) for name in names)
+    return 0
 
 
 def _forget(given: argparse.Namespace, client: Client, out: Console, timeout: float) -> None:
