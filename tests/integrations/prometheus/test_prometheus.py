@@ -12,6 +12,7 @@ Each program gets a connect string, and prints the port of its metrics. Then it 
 
 import json
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -60,16 +61,17 @@ def first_line(process: "subprocess.Popen[str]") -> str:
     return process.stdout.readline().strip()
 
 
+def start_in(stack: ExitStack, *command: str | Path) -> "subprocess.Popen[str]":
+    process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    stack.enter_context(process)
+    stack.callback(process.kill)
+    return process
+
+
 @pytest.fixture
 def site(tmp_path: Path) -> Iterator[Site]:
     with ExitStack() as stack:
-
-        def start(*command: str | Path) -> "subprocess.Popen[str]":
-            process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
-            stack.enter_context(process)
-            stack.callback(process.kill)
-            return process
-
+        start = partial(start_in, stack)
         kit = stack.enter_context(Kit())
         zookeeper = stack.enter_context(kit.zookeeper())
         proxy = stack.enter_context(kit.proxy(zookeeper.hosts))
@@ -98,6 +100,27 @@ def test_prometheus_sees_what_has_happened(site: Site) -> None:
         check_other_recipes(site)
         check_dashboard(site.prometheus)
         check_formats(site)
+
+
+def test_a_night_that_its_time_limit_has_stopped_raises_an_alert(tmp_path: Path) -> None:
+    # Fire after seconds instead of minutes. alerts.test.yml checks the real delays.
+    rules = tmp_path / "alerts.yml"
+    rules.write_text(re.sub(r"(for: \d+)m", r"\1s", (CONTRIB / "prometheus/alerts.yml").read_text()))
+    with Kit() as kit, kit.zookeeper() as zookeeper, ExitStack() as stack:
+        once = ["zkcoord", "once", "--hosts", zookeeper.hosts, "--attempts=3", "--timeout=60", "/export"]
+        subprocess.run([*once, "--key=monday", "--", "true"], check=True)
+        hanging = start_in(stack, *once, "--key=tuesday", "--", "sh", "-c", "echo began; exec sleep 600")
+        assert first_line(hanging) == "began"
+        exporter = start_in(stack, "zkcoord", "metrics", "--hosts", zookeeper.hosts, "--port", "0", "/")
+        targets = {"exporter": first_line(exporter).split("/")[2]}
+        expect = partial(stack.enter_context(started(tmp_path, targets, rules)).expect, by="path")
+        firing = 'ALERTS{alertname="ZkcoordJobOverdue", alertstate="firing"}'
+
+        expect('zkcoord_object_overdue{path=~".*tuesday"}', {"/export/key=tuesday": 0})
+        hanging.terminate()
+        expect(firing, {"/export/key=tuesday": 1})
+        subprocess.run([*once, "--key=tuesday", "--", "true"], check=True)
+        expect(firing, {})
 
 
 def load(site: Site) -> None:
