@@ -44,7 +44,9 @@ checks! {
     AttemptsAreBounded, IdleSessionOutlastsAnEmptyServer, OneConnectionIsLeft, SlowAttemptHoldsUpNoOther,
     // controlled_jobs.rs
     NoStartWhilePaused, TriggerIsNotDoubled, TriggerIsNotLost, TriggerWakesAReplica, AttemptsAreLimited,
-    AttemptsBackOff, RunKnowsItsTime,
+    AttemptsBackOff, RunKnowsItsTime, TriggeredRunSurvivesAStop, UnsuccessfulRunIsVisible,
+    // repeated_run.rs
+    TriggerCostsNoScheduledRun,
     // counter.rs
     CounterIsLinearizable, WatchReportsOnlyChanges,
     // crash_loop.rs

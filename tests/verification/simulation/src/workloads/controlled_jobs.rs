@@ -1,22 +1,22 @@
 //! Replicas that `serve` a job which often fails or kills its host, while operators pause, resume and trigger it.
 //!
 //! The starts are taken from the past of the record. One that the schedule and the limit of attempts do not explain needs a call of
-//! `trigger` that no other start has used.
+//! `trigger` that no other start has used, or that a planned stop has given back.
 
 use std::collections::BTreeMap;
-use std::pin::pin;
 use std::sync::{Arc, OnceLock};
 use std::time::UNIX_EPOCH;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use zkcoord::{ErrorCode, Guard, Once, Op};
+use tokio::sync::Notify;
+use zkcoord::{ErrorCode, Guard, JobStatus, Once, Op};
 use zkcoord_ensemble::{Commit, Millis};
 use zkcoord_world::{self as world, Host, sleep};
 
-use super::Workload;
 use super::run_loops::Failure;
 use super::span::{millis, value};
+use super::{Workload, repeated_run};
 use crate::caller::{Caller, Patience};
 use crate::faults::Kind;
 use crate::plan::Plan;
@@ -31,6 +31,8 @@ pub struct ControlledJobs {
     schedule: Option<&'static str>,
     attempts: u32,
     failure_chance: f64,
+    /// The chance that a replica cancels `serve` during a run, as in a deploy.
+    cancel_chance: f64,
     longest_run: Millis,
     /// The longest time between two calls of the operators.
     operator_pause: Millis,
@@ -58,15 +60,27 @@ struct Call {
 /// A call of the job's function.
 struct Run {
     due: u64,
+    host: Host,
+    began: Millis,
     ended: Millis,
+    is_cancelled: bool,
+    /// `true` if a planned stop has reached it, and no fault has kept its client from storing that.
+    is_stopped_calmly: bool,
     /// The time at which its client was closed.
     closed: Arc<OnceLock<Millis>>,
+}
+
+impl Run {
+    fn may_be_stopped(&self) -> bool {
+        self.is_cancelled || self.closed.get().is_some_and(|closed| *closed <= self.ended)
+    }
 }
 
 /// A start that the servers have recorded, and that was not withdrawn.
 #[derive(Clone, Copy, Debug)]
 struct Start {
     commit: Commit,
+    began: u64,
     due: u64,
     has_succeeded: bool,
 }
@@ -78,6 +92,7 @@ impl ControlledJobs {
             schedule: one_of(&[None, Some("*/4 * * * * *"), Some("0 * * * * *"), Some("0 0 29 2 *")]),
             attempts: one_of(&[1, 2, 3]),
             failure_chance: one_of(&[0.1, 0.5, 1.0]),
+            cancel_chance: one_of(&[0.0, 0.2, 0.7]),
             longest_run: one_of(&[20, plan.session_timeout]),
             operator_pause: one_of(&[300, 3000, 30_000]),
             next_call: Mutex::default(),
@@ -87,16 +102,26 @@ impl ControlledJobs {
         }
     }
 
-    async fn work(&self, caller: &Caller, guard: Guard) -> Result<(), Failure> {
+    async fn work(&self, caller: &Caller, guard: Guard, cancel: &Notify) -> Result<(), Failure> {
         let due = guard.due().and_then(|due| due.duration_since(UNIX_EPOCH).ok()).expect("a run has a time");
         world::note(format_args!("runs the job of {due:?}"));
         let index = self.runs.lock().len();
         self.runs.lock().push(Run {
             due: due.as_millis() as u64,
+            host: caller.host,
+            began: world::now(),
             ended: NEVER,
+            is_cancelled: false,
+            is_stopped_calmly: false,
             closed: caller.closed.clone(),
         });
         sleep(up_to(self.longest_run)).await;
+        if world::now() < caller.plan.duration && !caller.is_closing() && chance(self.cancel_chance) {
+            world::note("cancels serve");
+            self.runs.lock()[index].is_cancelled = true;
+            cancel.notify_one();
+            return std::future::pending().await;
+        }
         let fails = chance(self.failure_chance);
         if fails
             && caller.plan.faults.contains(&Kind::KillHost)
@@ -108,8 +133,24 @@ impl ControlledJobs {
             return std::future::pending().await;
         }
         self.runs.lock()[index].ended = world::now();
-        guard.check()?;
+        // A job that does not look at its guard can still succeed after it was told to stop.
+        if chance(0.7) {
+            guard.check()?;
+        }
         if fails { Err(Failure::Own(guard.token())) } else { Ok(()) }
+    }
+
+    /// Waits until a planned stop of this host's last run has been stored, and notes whether anything has disturbed that.
+    async fn note_stop(&self, caller: &Caller) {
+        let (write, grace) = (12 * caller.plan.round_trip(), caller.plan.grace_period());
+        sleep(write).await;
+        if let Some(run) = self.runs.lock().iter_mut().rfind(|run| run.host == caller.host) {
+            let is_stopped = match caller.closed.get() {
+                Some(closed) => write < grace / 3 && (closed + grace * 3 / 4..NEVER).contains(&run.ended),
+                None => run.is_cancelled,
+            };
+            run.is_stopped_calmly |= is_stopped && caller.is_calm_since(run.began);
+        }
     }
 
     async fn operate(&self, caller: &Caller) {
@@ -159,7 +200,8 @@ impl ControlledJobs {
                 withdrawn.extend(starts.pop().map(|start| start.commit));
                 records.pop();
             } else if fields[2] == "running" {
-                starts.push(Start { commit, due: fields[4].parse().expect("a time"), has_succeeded: false });
+                let [began, due] = [3, 4].map(|field| fields[field].parse().expect("a time"));
+                starts.push(Start { commit, began, due, has_succeeded: false });
                 records.push(record);
             } else {
                 starts.last_mut().expect("a success follows a start").has_succeeded = true;
@@ -186,12 +228,64 @@ impl ControlledJobs {
         triggers
     }
 
+    /// Returns whether a trigger was pending just before the start.
+    fn has_used_trigger(&self, start: &Start) -> bool {
+        let before =
+            self.past("record.control").into_iter().rfind(|(commit, _)| commit.zxid < start.commit.zxid);
+        before.is_some_and(|(_, control)| control.contains(";triggered"))
+    }
+
+    /// Returns the transaction in which a planned stop gave back the trigger that the start had used.
+    fn trigger_return(&self, start: &Start) -> Option<Commit> {
+        let own = format!("retries 1 {} ", start.began);
+        let mut past = self.past("record.retries").into_iter();
+        let (commit, _) = past.find(|(_, it)| it.starts_with(&own) && it.ends_with("returned"))?;
+        let may_be_stopped = self.runs.lock().iter().any(|run| run.due == start.due && run.may_be_stopped());
+        (may_be_stopped && self.has_used_trigger(start)).then_some(commit)
+    }
+
+    fn check_stops(&self, starts: &[Start]) {
+        let (runs, controls) = (self.runs.lock(), self.past("record.control"));
+        for (index, run) in runs.iter().enumerate().filter(|(_, run)| run.is_stopped_calmly) {
+            let (earlier, later) = starts.split_at(starts.partition_point(|it| it.commit.time <= run.began));
+            let since = earlier.iter().rfind(|it| it.has_succeeded).map_or(0, |it| it.commit.time);
+            let stops = runs[..index].iter().filter(|it| it.began >= since && it.may_be_stopped()).count();
+            if let Some(start) =
+                earlier.last().filter(|it| stops < 3 && !it.has_succeeded && self.has_used_trigger(it))
+            {
+                let is_pending = controls.last().is_some_and(|(_, control)| control.contains(";triggered"));
+                let survives = later.first().map_or(is_pending, |next| self.has_used_trigger(next));
+                check!(TriggeredRunSurvivesAStop, survives, "{start:?}");
+            }
+        }
+    }
+
+    /// The status shows the last failure. Each earlier one must have been in the history, from which the status is read.
+    fn check_failures(&self, starts: &[Start], status: &JobStatus) {
+        let calls = self.runs.lock().len();
+        check!(
+            UnsuccessfulRunIsVisible,
+            calls <= starts.len(),
+            "{calls} runs have left {} starts",
+            starts.len()
+        );
+        let mut failed = starts.iter().filter(|start| !start.has_succeeded).map(|start| start.began);
+        let last = failed.next_back().map(|began| UNIX_EPOCH + millis(began));
+        check!(UnsuccessfulRunIsVisible, status.last_failure == last, "{status:?} lacks {last:?}");
+        if starts.last().is_some_and(|start| !start.has_succeeded) {
+            check!(UnsuccessfulRunIsVisible, status.overdue || status.paused, "{status:?}");
+        }
+        let history = self.past("record.history");
+        for began in failed.map(|began| began.to_string()) {
+            let was_shown = history.iter().any(|(_, it)| it.split(' ').nth(4) == Some(&began));
+            check!(UnsuccessfulRunIsVisible, was_shown, "the run of {began}");
+        }
+    }
+
     fn check_starts(&self, starts: &[Start], plan: &Plan) {
         let mut triggers = self.triggers();
         let mut cut_short = BTreeMap::<u64, u32>::new();
-        for run in
-            self.runs.lock().iter().filter(|run| run.closed.get().is_some_and(|closed| *closed <= run.ended))
-        {
+        for run in self.runs.lock().iter().filter(|run| run.may_be_stopped()) {
             *cut_short.entry(run.due).or_default() += 1;
         }
         let (mut last, mut failures) = (None::<Start>, 0);
@@ -208,12 +302,19 @@ impl ControlledJobs {
             // The start before this one has taken all triggers that were acknowledged by then.
             let since = last.map_or(0, |last| last.commit.time);
             let trigger = triggers.iter().position(|it| it.began <= time && it.acknowledged >= since);
-            let is_triggered = trigger.is_some();
+            let is_returned =
+                last.is_some_and(|last| !last.has_succeeded && self.trigger_return(&last).is_some());
+            let is_triggered = trigger.is_some() || is_returned;
+            if is_triggered && !plan.faults.contains(&Kind::OffsetClock) {
+                check!(TriggerCostsNoScheduledRun, start.due <= start.began, "{start:?} has a time to come");
+            }
             check!(NoStartWhilePaused, !is_paused || is_triggered, "{start:?}");
             check!(TriggerIsNotDoubled, !is_done || is_triggered, "{start:?} after {last:?}");
             check!(AttemptsAreLimited, !is_given_up || is_triggered, "{start:?} after {failures} failures");
             check!(AttemptsBackOff, !is_early || is_triggered, "{start:?} after {last:?}");
-            if let Some(used) = trigger.filter(|_| is_paused || is_done || is_given_up || is_early) {
+            if let Some(used) =
+                trigger.filter(|_| !is_returned && (is_paused || is_done || is_given_up || is_early))
+            {
                 triggers.remove(used);
             }
             last = Some(*start);
@@ -227,8 +328,14 @@ impl ControlledJobs {
         let (mut is_pending, mut unused, records) = (false, self.triggers(), self.past("record"));
         for (commit, control) in self.past("record.control") {
             let was_pending = std::mem::replace(&mut is_pending, control.contains(";triggered"));
-            // A withdrawal, which writes the record too, gives a trigger back.
-            if is_pending && !was_pending && records.iter().all(|(other, _)| *other != commit) {
+            let run = starts.iter().rfind(|start| start.commit.zxid < commit.zxid);
+            let returned = run.and_then(|run| self.trigger_return(run));
+            // A planned stop gives a trigger back, and so does a withdrawal, which writes the record too.
+            if is_pending
+                && !was_pending
+                && returned != Some(commit)
+                && records.iter().all(|(other, _)| *other != commit)
+            {
                 let call = unused.iter().position(|it| (it.began..=it.acknowledged).contains(&commit.time));
                 check!(TriggerIsNotDoubled, call.is_some(), "{commit:?} has no call of its own");
                 if let Some(call) = call {
@@ -238,7 +345,13 @@ impl ControlledJobs {
             if was_pending && !is_pending {
                 let is_start =
                     withdrawn.contains(&commit) || starts.iter().any(|start| start.commit == commit);
-                check!(TriggerIsNotLost, is_start, "{commit:?} has removed it without a start");
+                // A success uses the trigger that its own run gave back, unless an operator has asked for another run.
+                let is_own = run.filter(|run| run.has_succeeded && returned.is_some()).is_some_and(|run| {
+                    self.triggers()
+                        .iter()
+                        .all(|it| it.began <= run.commit.time || it.acknowledged >= commit.time)
+                });
+                check!(TriggerIsNotLost, is_start || is_own, "{commit:?} has removed it without a start");
             }
         }
         for call in self.triggers().iter().filter(|it| it.acknowledged != NEVER) {
@@ -257,13 +370,24 @@ impl Workload for ControlledJobs {
                 None => job.every(millis(30_000)),
             };
             self.serving.lock().push(caller.host);
-            let mut serving = pin!(job.serve(|guard| self.work(caller, guard), drop));
-            tokio::select! {
-                end = &mut serving => check!(ServeOutlivesFaults, caller.is_closing(), "{end:?}"),
-                () = caller.retirement() => {
+            let (cancel, mut is_cancelled) = (Notify::new(), true);
+            while std::mem::take(&mut is_cancelled) && !caller.is_closing() {
+                let serving = async {
+                    let end = job.serve(|guard| self.work(caller, guard, &cancel), drop).await;
+                    check!(ServeOutlivesFaults, caller.is_closing() || *caller.service.borrow(), "{end:?}");
+                };
+                let leaving = async {
+                    caller.retirement().await;
                     job.leave();
-                    drop(serving.await);
+                    std::future::pending().await
+                };
+                tokio::select! {
+                    biased;
+                    () = serving => {}
+                    () = leaving => {}
+                    () = cancel.notified() => is_cancelled = true,
                 }
+                self.note_stop(caller).await;
             }
             self.serving.lock().retain(|host| *host != caller.host);
         }))
@@ -296,6 +420,11 @@ impl Workload for ControlledJobs {
             let (starts, withdrawn) = self.starts();
             self.check_starts(&starts, &caller.plan);
             self.check_triggers(&starts, &withdrawn);
+            self.check_stops(&starts);
+            self.check_failures(&starts, &caller.expect("status", caller.client.once(JOB).status()).await);
+            if chance(0.05) {
+                repeated_run::check(caller).await;
+            }
         })
     }
 }

@@ -24,6 +24,7 @@ mod queues;
 mod rate_limiter;
 mod rates;
 mod reconnects;
+mod repeated_run;
 mod rollouts;
 mod run_loops;
 mod served_jobs;
