@@ -113,7 +113,7 @@ shares_paths() {
     (cd "$sources" && CARGO_TARGET_DIR=target PYO3_BUILD_EXTENSION_MODULE=1 cargo build --quiet --package zkcoord-python) &&
         cp "$sources/target/debug/lib_zkcoord.so" "$packages/zkcoord/_zkcoord.abi3.so" &&
         python tests/distribution/releases/upgrade.py "$packages" &&
-        python tests/distribution/releases/upgrade_jobs.py "$packages"
+        PYTHONPATH=tests/kit/python python tests/distribution/releases/upgrade_jobs.py "$packages"
 }
 
 check_python() {

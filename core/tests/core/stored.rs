@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use crate::support::{TIMEOUT, fresh_root, shifted_clock};
-use zkcoord::{Client, CounterFormat, Depth, Library, Lookup, Scheme, Turn};
+use zkcoord::{Client, CounterFormat, Depth, Library, Lookup, Scheme, SkipReason, Turn};
 use zkcoord_testkit::{Observer, ZooKeeper};
 
 const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/distribution/releases");
@@ -94,6 +94,9 @@ fn what_each_release_stored_opens_with_its_values() {
                 values_and_members_are_read(&client, writer);
                 shards_keep_their_owner_or_move(&client, writer);
             }
+            if fixture.nodes.contains("/record.control ") {
+                jobs_keep_their_controls(&client);
+            }
             // Another limit takes the used permits over.
             let client = fixture.restore(writer);
             assert_eq!(client.rate_limiter("/limit", 12, DAY).check(1).wait().unwrap().remaining, 4);
@@ -165,6 +168,22 @@ fn jobs_are_done(client: &Client) {
     for job in [client.once("/daily").every(DAY), client.once("/keyed").key("a")] {
         assert!(matches!(job.begin().wait().unwrap(), Turn::Done { by, .. } if by == "released"));
     }
+}
+
+fn jobs_keep_their_controls(client: &Client) {
+    let state = |path| {
+        let status = client.once(path).status().wait().unwrap();
+        (status.paused, status.triggered, status.attempts, status.given_up)
+    };
+    let ask = |path| client.once(path).every(DAY).attempts(1).begin_or_skip().wait().unwrap();
+    assert_eq!(state("/given-up"), (false, false, 1, true));
+    assert_eq!(ask("/given-up").unwrap_err().why, SkipReason::GivenUp);
+    assert_eq!(state("/controlled"), (true, true, 1, false));
+    ask("/controlled").unwrap().succeed().wait().unwrap();
+    let skip = ask("/controlled").unwrap_err();
+    assert_eq!((skip.why, skip.by.as_str()), (SkipReason::Paused, "released"));
+    assert_eq!(state("/retried"), (false, false, 0, false));
+    ask("/retried").unwrap().succeed().wait().unwrap();
 }
 
 fn a_scheduled_job_has_its_status(client: &Client) {

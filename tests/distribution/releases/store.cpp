@@ -54,6 +54,24 @@ int main() {
     const std::optional<Shard> shards[] = {worker.next(), worker.next()};
 #endif
 
+#if ZKCOORD_VERSION_MAJOR > 0 || ZKCOORD_VERSION_MINOR > 1 || ZKCOORD_VERSION_PATCH >= 5
+    auto given_up = client.once("/given-up", OnceOptions().every(24h).attempts(1));
+    given_up.begin(30s).guard().release();
+    // The next call stores the time of the failure.
+    (void)given_up.begin(30s);
+
+    auto controlled = client.once("/controlled", OnceOptions().every(24h).attempts(3));
+    controlled.begin(30s).guard().release();
+    controlled.pause();
+    controlled.trigger();
+
+    // From 0.1.6, a triggered run that has failed leaves record.retries.
+    auto retried = client.once("/retried", OnceOptions().every(24h));
+    retried.run([](Guard &) {}, 30s);
+    retried.trigger();
+    retried.begin(30s).guard().release();
+#endif
+
     const Guard held[] = {
         client.mutex("/mutex").acquire(),
         client.mutex("/kazoo", MutexOptions().scheme(Scheme::kazoo)).acquire(),

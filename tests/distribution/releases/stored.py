@@ -20,7 +20,7 @@ from kazoo.client import KazooClient
 
 # The beginning of each format that names its version. A record of misses has only a byte for it.
 VERSION = re.compile(
-    rb"zkcoord (?:rate limiter|shards) \d+|once \d+|runs \d+|zk[sw].|[\x01-\x1f]|", re.DOTALL
+    rb"zkcoord (?:rate limiter|shards) \d+|(?:once|runs|control|retries) \d+|zk[sw].|[\x01-\x1f]|", re.DOTALL
 )
 # The parts of names and texts that differ from run to run: uuids, hashes and numbers.
 VARYING = re.compile(r"[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}|\d+")
