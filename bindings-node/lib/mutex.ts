@@ -16,7 +16,7 @@ import { type Queue, toQueue } from './inspect.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
 import { keepingOwner, runOwned } from './owned.js'
-import { currentOwner } from './owner.js'
+import { beganInOwner, currentOwner } from './owner.js'
 import { runHolding } from './run.js'
 import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
@@ -89,9 +89,9 @@ export class Mutex {
     return await (this.#isOwned() ? keepingOwner(acquiring) : acquiring)
   }
 
-  /** Returns whether the caller's owner would hold this lock. A plain mutex never belongs to an owner. */
+  /** Returns whether this lock goes to an owner. If the caller's has ended, `run` begins another, so that it can still nest. */
   #isOwned(): boolean {
-    return this.#subject.kind !== 'mutex' && currentOwner() !== undefined
+    return this.#subject.kind !== 'mutex' && beganInOwner()
   }
 
   #acquire(checked: CheckedAcquireOptions): Promise<Guard> {

@@ -2,7 +2,7 @@
 
 import { Guard } from './guard.js'
 import type { Limits } from './options.js'
-import { inOwnerScope, retainOwner } from './owner.js'
+import { retainOwner, withOwner } from './owner.js'
 import { runHolding } from './run.js'
 
 /**
@@ -15,8 +15,8 @@ export function runOwned<T>(
   fn: (guard: Guard) => T | PromiseLike<T>,
   limits: Limits,
 ): Promise<T> {
-  return inOwnerScope(async (end) => {
-    // The scope ends before the release, so that callbacks during that round trip do not share the owner.
+  return withOwner(async (end) => {
+    // The use ends before the release, so that callbacks during that round trip do not share the owner.
     const work = async (guard: Guard) => {
       try {
         return await fn(guard)

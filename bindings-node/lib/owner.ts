@@ -1,18 +1,16 @@
 // The owner of a lock. All callers share one thread, so an owner is an async context.
 //
-// A socket or a timer inherits its context for good. So a context belongs to an owner only while one of its scopes is in use. Each
-// `run` has its own scope, or else handlers that overlap would keep the scope of their socket in use forever.
+// A socket or a timer inherits its context for good. So an owner lasts only while it is in use.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 
-/** One call of `asOwner` or `run`. Nested scopes have the same owner. */
-interface Scope {
-  readonly owner: number
-  /** Counts its own function, and the guards and waiting acquires that began within it. */
+interface Owner {
+  readonly id: number
+  /** Counts its running functions, its guards and its waiting calls. At 0, the owner has ended for good. */
   uses: number
 }
 
-const scopes = new AsyncLocalStorage<readonly Scope[]>()
+const owners = new AsyncLocalStorage<Owner>()
 
 /** Each thread counts for itself, because clients are not shared between threads. */
 let latest = 0
@@ -46,17 +44,17 @@ let latest = 0
  * ```
  */
 export function asOwner<T>(fn: () => T): T {
-  return scopes.run([{ owner: newOwner(), uses: Infinity }], fn)
+  return owners.run({ id: newOwner(), uses: Infinity }, fn)
 }
 
 /**
- * Calls `fn` in a new scope of the current owner, or of a new owner if there is none. `fn` must call `end`.
+ * Calls `fn` as the current owner, or as a new owner if there is none. `fn` must call `end`.
  *
  * @internal
  */
-export function inOwnerScope<T>(fn: (end: () => void) => T): T {
-  const scope = { owner: currentOwner() ?? newOwner(), uses: 0 }
-  return scopes.run([...scopesInUse(), scope], fn, use([scope]))
+export function withOwner<T>(fn: (end: () => void) => T): T {
+  const owner = liveOwner() ?? { id: newOwner(), uses: 0 }
+  return owners.run(owner, fn, use(owner))
 }
 
 /**
@@ -65,19 +63,32 @@ export function inOwnerScope<T>(fn: (end: () => void) => T): T {
  * @internal
  */
 export function retainOwner(): () => void {
-  return use(scopesInUse())
+  const owner = liveOwner()
+  return owner ? use(owner) : () => {}
 }
 
-/** Adds a use to each scope, and returns an idempotent function that removes it. */
-function use(used: Scope[]): () => void {
-  for (const scope of used) scope.uses++
+/** Adds a use, and returns an idempotent function that removes it. */
+function use(owner: Owner): () => void {
+  let isUsed = true
+  owner.uses++
   return () => {
-    for (const scope of used.splice(0)) scope.uses--
+    if (isUsed) owner.uses--
+    isUsed = false
   }
 }
 
-function scopesInUse(): Scope[] {
-  return scopes.getStore()?.filter((scope) => scope.uses > 0) ?? []
+function liveOwner(): Owner | undefined {
+  const owner = owners.getStore()
+  return owner?.uses ? owner : undefined
+}
+
+/**
+ * Returns whether the current async context began inside an owner, even one that has ended.
+ *
+ * @internal
+ */
+export function beganInOwner(): boolean {
+  return owners.getStore() !== undefined
 }
 
 /**
@@ -86,7 +97,7 @@ function scopesInUse(): Scope[] {
  * @internal
  */
 export function currentOwner(): number | undefined {
-  return scopes.getStore()?.find((scope) => scope.uses > 0)?.owner
+  return liveOwner()?.id
 }
 
 /**

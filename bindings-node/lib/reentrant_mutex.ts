@@ -57,7 +57,7 @@ export class ReentrantMutex {
   /**
    * Waits for the lock, calls `fn` with the guard, and releases the lock when the result of `fn` is settled. Within `fn`,
    * and everything that it starts, the lock is acquired again at once. An owner that this call begins ends with `fn`,
-   * unless `fn` leaves a guard or a waiting acquire behind. Later callbacks of its timers and sockets have no owner.
+   * unless `fn` leaves a guard or an unfinished call behind. Later callbacks of its timers and sockets have no owner.
    *
    * @param fn - the function to call; its argument is the guard
    * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}

@@ -62,18 +62,25 @@ for (const [name, make] of Object.entries(LOCKS)) {
     assert.equal(await sharesOwner(socket, setup), false)
   })
 
-  scenario(`a function under ${name} that outlives run can nest, but excludes later callbacks`, async ({ client }) => {
+  scenario(`a run of ${name} that is not awaited keeps the owner for other tasks`, async ({ client }) => {
     const { setup, lock } = locks(await client())
     const rival = await lock.acquire()
-    const [handled] = await setup.run(() => {
+    const [socket, handled] = await setup.run(() => {
       const socket = openSocket()
-      const handle = async () => {
-        await lock.run(() => {}, { timeout: TIMEOUT })
-        assert.equal(await socket(() => lock.tryAcquire()), null)
-      }
-      return [lock.run(handle)]
+      return [socket, lock.run(() => socket(() => lock.run(() => {}, { timeout: TIMEOUT })))] as const
     })
     await Promise.all([rival.release(), handled])
+    assert.equal(await sharesOwner(socket, lock), false)
+  })
+
+  scenario(`a later callback can nest runs of ${name}, and excludes the others`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    const socket = await setup.run(openSocket)
+    const handle = async () => {
+      await lock.run(() => {}, { timeout: TIMEOUT })
+      assert.equal(await socket(() => lock.tryAcquire()), null)
+    }
+    await socket(() => lock.run(handle))
   })
 }
 
