@@ -25,6 +25,9 @@ PROGRAMS = {
     "ask": 'echo "<<ready>>" > /dev/tty; read -r answer < /dev/tty; say "got $answer"',
     "work": 'echo $$ $PPID > pids; echo "<<working>>" > /dev/tty; : > began; read -r _ < fifo',
     "pager": "stty -icanon < /dev/tty; : > paging; await began; ask; stty icanon < /dev/tty; finish",
+    # Takes the foreground from a command that runs under `later`, as a pager does.
+    "takes": "await started; stty -echo < /dev/tty; : > taken; cat",
+    "later": ': > started; await taken; exec "$@"',
     "finish": "echo > fifo",
     "traps": 'trap "exit $1" INT; echo "<<working>>"; while :; do sleep 0.02; done',
     # Waits until the command and its wrapper are both stopped.
@@ -62,26 +65,26 @@ TABLE = [
     Row(
         "pipeline prompts", "$W work | (await began; ask; finish)", "working, ready, got yes, $?=0", (ANSWER,)
     ),
-    Row(
-        "pager in a script",
-        "sh -c '(await paging; exec $W work) | pager'",
-        "working, ready, got yes, $?=0",
-        (ANSWER,),
-    ),
     Row("prompt", "$W ask", "ready, got yes, $?=0", (ANSWER,)),
     Row("prompt in a pipeline", "$W ask | cat", "ready, got yes, $?=0", (ANSWER,)),
-    Row("prompt beside a pager", "stty -icanon; $W ask | cat", "ready, got yes, $?=0", (ANSWER,)),
     Row("prompt of openssl", "$W openssl passwd -1 -salt s | say $(wc -l)\nsecret", "1, $?=0"),
+    Row(
+        "openssl beside a pager",
+        "stty -icanon; $W openssl passwd -1 | say $(wc -l)\nsecret\nsecret",
+        "1, $?=0",
+    ),
+    Row("openssl after &", "sh -c '$W openssl passwd -1 -salt s & wait $!'\nsecret", "$?=0"),
+    Row("prompt beside a pager", "$W later ask | takes", "ready, got yes, $?=0", (ANSWER,)),
     Row("prompt in a substitution", "x=$($W ask)", "ready, got yes, $?=0", (ANSWER,)),
     Row(
         "prompt of a child",
-        "stty -icanon; $W timeout --foreground 60 ask | cat",
+        "$W later timeout --foreground 60 ask | takes",
         "ready, got yes, $?=0",
         (ANSWER,),
     ),
     Row(
         "password prompt",
-        "stty -icanon; $W sh -c 'stty -echo; ask; stty echo' | cat",
+        "$W later sh -c 'stty -echo; ask; stty echo' | takes",
         "ready, got yes, $?=0",
         (ANSWER,),
     ),
@@ -93,12 +96,6 @@ TABLE = [
     ),
     Row("script prompts afterwards", "sh -c '$W true; ask'", "ready, got yes, $?=0", (ANSWER,)),
     Row("script prompts after a failed start", "sh -c '$W broken; ask'", "ready, got yes, $?=0", (ANSWER,)),
-    Row(
-        "script prompts meanwhile",
-        "sh -c '$W work & await began; ask; finish; wait'",
-        "working, ready, got yes, $?=0",
-        (ANSWER,),
-    ),
     Row("foreground", "sh -c '$W place; place'", "foreground, foreground, $?=0"),
     Row("foreground in a pipeline", "$W place | cat", "foreground, $?=0"),
     Row("script without #!", "$W bare", "foreground, $?=0"),
@@ -124,7 +121,7 @@ TABLE = [
     Row("SIGTTOU", "$W work & await began; kill -TTOU %1; stopped; finish & fg %1", "working, stopped, $?=0"),
     Row("Ctrl-Z", "$W work", "working, $?=148, stopped, $?=0", SUSPEND),
     Row("Ctrl-Z in a pipeline", "$W work | cat", "working, $?=148, stopped, $?=0", SUSPEND),
-    Row("Ctrl-Z beside a pager", "stty -icanon; $W work | cat", "working, $?=148, stopped, $?=0", SUSPEND),
+    Row("Ctrl-Z beside a pager", "$W later work | takes", "working, $?=148, stopped, $?=0", SUSPEND),
     Row("Ctrl-Z in a script", "bash -c '$W work; say next'", "working, $?=148, stopped, next, $?=0", SUSPEND),
     Row(
         "Ctrl-Z, nested",
@@ -138,13 +135,19 @@ TABLE = [
     Row("Ctrl-C in a pipeline", "bash -c 'true | $W work; say next'", "working, $?=130", INTERRUPT),
     Row(
         "Ctrl-C beside a pager",
-        "stty -icanon; bash -c 'true | $W work; say next'",
+        "for _ in 1; do $W later work | takes; say next; done",
         "working, $?=130",
         INTERRUPT,
     ),
     Row("Ctrl-C, redirected", "bash -c '$W work < /dev/null &> out; say next'", "working, $?=130", INTERRUPT),
     Row("Ctrl-C, nested", "bash -c '$W $INNER work; say next'", "working, $?=130", INTERRUPT),
-    Row("Ctrl-C, command cleans up", "bash -c '$W traps 1; say next'", "working, $?=130", INTERRUPT),
+    Row("Ctrl-C, command cleans up", "sh -c '$W traps 1; say next'", "working, $?=130", INTERRUPT),
+    Row(
+        "Ctrl-C after &",
+        "bash -c 'trap \"say trap; finish\" INT; $W work & wait; wait'",
+        "working, trap, $?=0",
+        INTERRUPT,
+    ),
     Row(
         "Ctrl-C, script has a trap",
         "bash -c 'trap \"say trap\" INT; $W work; say $?'",
@@ -186,11 +189,28 @@ TABLE = [
     ),
     # The differences.
     Row(
-        "foreground beside a pager",
-        "stty -icanon; $W place | cat",
-        "foreground, $?=0",
-        ours="background, $?=0",
-        why="The command has its own process group, and leaves the terminal to a pager until it needs it.",
+        "pager in a script",
+        "sh -c '(await paging; exec $W work) | pager' || { stopped; fg; }",
+        "working, ready, got yes, $?=0",
+        (ANSWER,),
+        ours="working, ready, stopped, got yes, $?=0",
+        why="The kernel stops the script when its group reads the terminal. The command stops too.",
+    ),
+    Row(
+        "script prompts meanwhile",
+        "sh -c '$W work & await began; ask; finish; wait' || { stopped; fg; }",
+        "working, ready, got yes, $?=0",
+        (ANSWER,),
+        ours="working, ready, stopped, got yes, $?=0",
+        why="The kernel stops the script when its group reads the terminal. The command stops too.",
+    ),
+    Row(
+        "Ctrl-C, own exit code",
+        "bash -c '$W traps 3; say $?'",
+        "working, $?=130",
+        INTERRUPT,
+        ours="working, 3, $?=0",
+        why="As without a wrapper: the command's exit code is passed on.",
     ),
     Row(
         "command and pipeline prompt in a script",
@@ -259,6 +279,22 @@ TABLE = [
         why="Python ignores SIGPIPE and SIGXFSZ before zkcoord can look, so the command gets their default actions.",
     ),
 ]
+# The rows that also run outside the full tier, each under one wrapper.
+SHORT = {
+    "pager",
+    "openssl beside a pager",
+    "openssl after &",
+    "prompt beside a pager",
+    "script prompts meanwhile",
+    "background job prompts",
+    "Ctrl-Z in a script",
+    "Ctrl-C in bash",
+    "Ctrl-C after &",
+    "Ctrl-C, own exit code",
+    "environment",
+    "ignored and blocked signals",
+}
+assert SHORT.issubset(row.name for row in TABLE)
 
 
 def open_shell(sandbox: Sandbox, folder: Path, wrapper: str) -> closing[Shell]:
@@ -292,6 +328,7 @@ def messages(sandbox: Sandbox, folder: Path, wrapper: str, row: Row) -> str:
     [
         (row, wrapper)
         for number, row in enumerate(TABLE)
+        if FULL or row.name in SHORT
         for wrapper in (row.wrappers if FULL else [row.wrappers[number % len(row.wrappers)]])
     ],
     ids=lambda each: getattr(each, "name", each),
@@ -306,7 +343,7 @@ def test_a_command_runs_as_under_flock(
     assert not any(found.holder for found in client.inspect_all("/", recursive=True))
 
 
-@pytest.mark.parametrize("wrapper", OURS)
+@pytest.mark.parametrize("wrapper", OURS if FULL else ["lock"])
 def test_ctrl_c_during_the_wait_ends_the_script(
     sandbox: Sandbox, client: Client, tmp_path: Path, wrapper: str
 ) -> None:

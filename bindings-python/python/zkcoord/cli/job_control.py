@@ -3,8 +3,8 @@
 The command needs its own group, so that all its processes can be killed. Our group may also contain a calling script
 and the rest of a pipeline. Only one of the two groups can be in the terminal's foreground.
 
-1. The command starts in the foreground if we are there, unless a pager or the calling script needs it. Step 2 alone
-   would not do: some programs, such as openssl, catch its signals and fail.
+1. The command starts in the foreground if we are there. Step 2 alone would not do: some programs, such as openssl,
+   catch its signals and fail.
 2. A group that uses the terminal from the background gets SIGTTIN or SIGTTOU. If the other group has the foreground,
    they swap, and the stopped processes continue.
 3. Any other stop applies to both groups. The command always stops first, because the lock lapses while we are stopped.
@@ -16,7 +16,6 @@ from __future__ import annotations
 import os
 import signal
 import socket
-import stat
 import time
 from contextlib import suppress
 
@@ -44,8 +43,7 @@ class JobControl:
         self._wakeups = wakeups
         self._own_group = os.getpgrp()
         self._monitor = None if terminal.foreground() is None else SignalMonitor(_KEYS | _TERMINAL_ACCESS)
-        # A command that inherits an ignored SIGTTIN, as in $(...) at a prompt, cannot ask for the foreground later.
-        self._prefers_command = _is_ignored(signal.SIGTTIN) or not _is_needed_by_others(terminal)
+        self._prefers_command = True
         self._forwarded: set[int] = set()
         # The stop signals that we and the monitor have received since the job last continued.
         self._own_stop: int | None = None
@@ -141,17 +139,13 @@ class JobControl:
         numbers = self._monitor.read() if group.code is None else self._monitor.stop()
         self._reported_stop = min(numbers & _TERMINAL_ACCESS, default=self._reported_stop)
         if (keys := (numbers & _KEYS) - self._forwarded) and self._terminal.foreground() == group.id:
-            self.was_interrupted |= not all(map(_is_ignored, keys))
-            keyboard.relay_at_exit(keys)
-
-
-def _is_needed_by_others(terminal: Terminal) -> bool:
-    """Returns whether our pipeline uses the terminal, or a script has started us with ``&`` and goes on."""
-    modes = (os.fstat(number).st_mode for number in (0, 1, 2))
-    is_piped = any(stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode) for mode in modes)
-    # POSIX has a script start its background commands with SIGINT ignored, and with /dev/null as stdin.
-    is_asynchronous = _is_ignored(signal.SIGINT) and not os.isatty(0)
-    return is_asynchronous or (is_piped and terminal.is_reconfigured())
+            for key in keys:
+                if _is_ignored(key):
+                    # After `&` in a script, the key is meant for the script alone, and the command runs on.
+                    os.killpg(self._own_group, key)
+                else:
+                    self.was_interrupted = True
+                    keyboard.relay_at_exit(key)
 
 
 def _shares_group_with_parent() -> bool:

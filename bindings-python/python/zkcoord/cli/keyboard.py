@@ -1,7 +1,8 @@
 """Lets Ctrl-C at a terminal end the script that has called zkcoord.
 
 That takes two things. The script must get SIGINT too, which it misses while a command has the foreground. And zkcoord
-must die of the signal: bash takes any exit code, even 130, to mean that the key was handled, and goes on.
+must die of the signal: bash takes any exit code, even 130, to mean that the key was handled, and goes on. A command
+that does handle the key keeps its own exit code.
 
 Both wait until the lock is released, because an interrupted caller may kill zkcoord.
 """
@@ -14,19 +15,20 @@ import sys
 from collections.abc import Callable
 from contextlib import closing, suppress
 
+from zkcoord.cli import exit_codes
 from zkcoord.cli.signal_monitor import SignalMonitor
 from zkcoord.cli.terminal import Terminal
 
 _missed: set[int] = set()
 
 
-def relay_at_exit(numbers: set[int]) -> None:
-    """Notes signals that the terminal has sent to the command's process group instead of the caller's."""
-    _missed.update(numbers)
+def relay_at_exit(number: int) -> None:
+    """Notes a signal that the terminal has sent to the command's process group instead of the caller's."""
+    _missed.add(number)
 
 
 def run(main: Callable[[], int]) -> int:
-    """Returns the exit code of ``main``, or dies of SIGINT if it has failed after Ctrl-C."""
+    """Returns the exit code of ``main``, or dies of SIGINT in place of exiting with 130 after Ctrl-C."""
     if (monitor := _monitor_caller()) is None:
         return main()
     try:
@@ -42,7 +44,7 @@ def run(main: Callable[[], int]) -> int:
         signal.signal(number, signal.SIG_IGN)
         os.killpg(os.getpgrp(), number)
     # The monitor does not get a SIGINT that a program sends to zkcoord alone, so that one still gives an exit code.
-    if signal.SIGINT in monitor.stop() and not was_ignored:
+    if signal.SIGINT in monitor.stop() and not was_ignored and code == exit_codes.of_signal(signal.SIGINT):
         signal.signal(signal.SIGINT, signal.SIG_DFL)
         signal.raise_signal(signal.SIGINT)
     return code

@@ -4,11 +4,7 @@ from __future__ import annotations
 
 import os
 import signal
-import sys
 from contextlib import suppress
-
-if sys.platform != "win32":
-    import termios
 
 
 class Terminal:
@@ -26,13 +22,6 @@ class Terminal:
             if self._file is not None:
                 return os.tcgetpgrp(self._file)
         return None
-
-    def is_reconfigured(self) -> bool:
-        """Returns whether a program, such as a pager or a password prompt, has turned off line editing or echo."""
-        usual = termios.ICANON | termios.ECHO
-        with suppress(termios.error):  # the terminal has hung up
-            return self._file is not None and termios.tcgetattr(self._file)[3] & usual != usual
-        return False
 
     def pass_foreground(self, holder: int, receiver: int) -> bool:
         """Moves the foreground to ``receiver`` if ``holder`` has it. Returns whether ``receiver`` has it now."""
