@@ -17,8 +17,7 @@ use crate::runtime::urgent::dispatch_at_once;
 use crate::runtime::{Runtime, callback};
 use crate::session::{Loss, TrackedNode};
 use crate::stats::Held;
-
-pub(crate) type Callback<E> = Box<dyn FnOnce(E) + Send>;
+use crate::util::once_callback::OnceCallback;
 
 /// A value that a hold keeps alive, and drops when it ends.
 pub(crate) type Attachment = Box<dyn Any + Send + Sync>;
@@ -67,10 +66,10 @@ pub(crate) struct Hold {
 #[derive(Default)]
 struct Callbacks {
     /// Called when the node is lost; dropped uncalled if the hold ends before.
-    on_lost: Vec<Callback<Loss>>,
+    on_lost: Vec<OnceCallback<Loss>>,
     /// Called when another client asks for the lock; dropped uncalled if the hold ends before, or the node is lost and
     /// not retained.
-    on_revoke: Vec<Callback<()>>,
+    on_revoke: Vec<OnceCallback<()>>,
     /// Times the hold for the statistics, until it ends or is lost. `None` if the hold never reached a caller.
     measured: Option<Held>,
 }
@@ -317,7 +316,7 @@ impl Hold {
         let on_revoke = (!self.is_held_or_retained()).then(|| std::mem::take(&mut callbacks.on_revoke));
         drop(callbacks);
         drop(on_revoke);
-        on_lost.into_iter().for_each(|callback| dispatch_at_once(move || callback(loss)));
+        on_lost.into_iter().for_each(|callback| dispatch_at_once(move || callback.call(loss)));
     }
 
     fn is_held_or_retained(&self) -> bool {
@@ -326,32 +325,32 @@ impl Hold {
 
     pub(crate) fn notify_revoke_requested(&self) {
         let on_revoke = std::mem::take(&mut self.callbacks.lock().on_revoke);
-        on_revoke.into_iter().for_each(|callback| callback::dispatch(move || callback(())));
+        on_revoke.into_iter().for_each(|callback| callback::dispatch(move || callback.call(())));
     }
 
     /// Calls `callback`, on a thread that no other callback keeps busy, when the lock is lost; at once if it is lost already.
-    pub(crate) fn on_lost(&self, callback: Callback<Loss>) {
+    pub(crate) fn on_lost(&self, callback: OnceCallback<Loss>) {
         self.held_node.add_listener();
         let mut callbacks = self.callbacks.lock();
         // Check the state under the lock that `notify_lost` takes, so that a concurrent loss cannot miss this callback.
         match self.state() {
-            HoldState::Held => callbacks.on_lost.push(callback),
-            HoldState::Lost(loss) => dispatch_at_once(move || callback(loss)),
+            HoldState::Held => callback.add_to(&mut callbacks.on_lost),
+            HoldState::Lost(loss) => dispatch_at_once(move || callback.call(loss)),
             HoldState::Released => {}
         }
     }
 
     /// Calls `callback`, on the callback thread, when another client asks for the lock; at once if one has asked already.
-    pub(crate) fn on_revoke(&self, callback: Callback<()>) {
+    pub(crate) fn on_revoke(&self, callback: OnceCallback<()>) {
         self.held_node.add_listener();
         let mut callbacks = self.callbacks.lock();
         if !self.is_held_or_retained() {
             return;
         }
         if self.held_node.is_revoke_requested() {
-            callback::dispatch(move || callback(()));
+            callback::dispatch(move || callback.call(()));
         } else {
-            callbacks.on_revoke.push(callback);
+            callback.add_to(&mut callbacks.on_revoke);
         }
     }
 

@@ -11,12 +11,13 @@ use crate::locks::held::{HeldNode, HoldState};
 use crate::op::Op;
 use crate::runtime::Runtime;
 use crate::session::{Loss, TrackedNode};
+use crate::util::once_callback::OnceCallback;
 
 /// Listens for a loss and releases, on two threads. Returns whether the guard must delete the node.
 fn listen_and_release(hold: Arc<Hold>) -> bool {
     let seen = Seen::new();
     let callback = seen.callback(identity);
-    let listening = beside(&hold, |hold| hold.on_lost(callback));
+    let listening = beside(&hold, |hold| hold.on_lost(OnceCallback::new(callback)));
     if any_of(&[false, true]) {
         settle();
     }
@@ -49,7 +50,7 @@ pub(super) fn a_node_is_released_or_lost_and_each_guard_hears_which() {
 pub(super) fn a_loss_reaches_all_that_begin_to_listen() {
     let (hold, seen) = (grant(&session()), Seen::new());
     let callback = seen.callback(identity);
-    beside(&hold, |hold| hold.on_lost(callback));
+    beside(&hold, |hold| hold.on_lost(OnceCallback::new(callback)));
     beside(hold.held_node(), |node| {
         // Starts the thread, so that the listener is not always late.
         Op::new(&Runtime::for_losses().unwrap(), |_| async { Ok(()) }).wait().unwrap();
@@ -69,7 +70,9 @@ pub(super) fn the_nodes_of_one_guard_are_lost_together() {
     HeldNode::bind(&nodes.each_ref());
     for hold in &holds {
         let nodes = nodes.clone();
-        hold.on_lost(seen.callback(move |loss| (loss, nodes.iter().any(|node| node.is_current()))));
+        hold.on_lost(OnceCallback::new(
+            seen.callback(move |loss| (loss, nodes.iter().any(|node| node.is_current()))),
+        ));
     }
     beside(&nodes[0], |node| node.give_up(Loss::NodeDeleted));
     beside(&nodes[1], |node| node.give_up(Loss::Resigned));

@@ -9,6 +9,7 @@ use super::{Seen, beside, grant, millis, session, settle};
 use crate::locks::held::HoldState;
 use crate::locks::held::hold::{Hold, Listener};
 use crate::session::{Loss, TrackedNode};
+use crate::util::once_callback::OnceCallback;
 use crate::util::time::BootInstant;
 
 const BLOCK: u64 = 1;
@@ -47,7 +48,7 @@ pub(super) fn a_look_a_listener_the_renewal_and_a_release_agree() {
     let listening = perhaps(&hold, |hold| {
         let listener = Listener::default();
         hold.listen(&listener);
-        hold.on_lost(callback);
+        hold.on_lost(OnceCallback::new(callback));
         listener
     });
     let releasing = perhaps(&hold, |hold| hold.end() && hold.held_node().close());
@@ -84,7 +85,7 @@ pub(super) fn a_listener_is_told_in_time_of_the_lapse_after_a_renewal() {
     session.lease().extend(started + millis(renewed - 480));
     let listener = Listener::default();
     hold.listen(&listener);
-    hold.on_lost(heard.callback(move |_| started.until(BootInstant::now())));
+    hold.on_lost(OnceCallback::new(heard.callback(move |_| started.until(BootInstant::now()))));
     thread::sleep(millis(1000));
     assert_eq!(heard.take(), [millis(renewed + 20)]);
 }

@@ -8,6 +8,7 @@ use super::{Seen, beside, grant, millis, session, settle};
 use crate::locks::held::HoldState;
 use crate::runtime::Runtime;
 use crate::session::{Loss, Session};
+use crate::util::once_callback::OnceCallback;
 use crate::util::time::{BootInstant, Instant};
 
 /// The times at which the keeper checks, and at which a lease may end.
@@ -36,7 +37,7 @@ pub(super) fn a_loss_is_reported_when_the_lease_ends_although_the_worker_is_busy
                 hold.held_node().close();
                 return None;
             }
-            hold.on_lost(callback);
+            hold.on_lost(OnceCallback::new(callback));
             Some((millis(at.max(end)), hold))
         })
     });
