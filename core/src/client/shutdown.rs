@@ -22,7 +22,7 @@ use zkcoord_at_exit::at_exit;
 
 use super::close::{WeakClient, close_all, drain, grace};
 use crate::error::ErrorCode;
-use crate::locks::thread_owner;
+use crate::locks::{current_owners, thread_owner};
 use crate::op::Op;
 use crate::runtime::{Runtime, callback};
 use crate::util::time::Instant;
@@ -153,7 +153,7 @@ fn take_open_clients() -> Vec<WeakClient> {
 pub fn hold_back_at_exit(code: ErrorCode) {
     let Some(exit) = EXIT.load_full().filter(|exit| exit.thread != thread_owner()) else { return };
     let is_awaited = |running: &Arc<Running>| match code {
-        ErrorCode::Closed => running.includes(&[thread_owner()]),
+        ErrorCode::Closed => running.includes(&current_owners()),
         _ => !running.is_idle(),
     };
     if !exit.running.iter().any(is_awaited)

@@ -68,7 +68,8 @@ pub fn within<T>(owners: impl IntoIterator<Item = u64>, body: impl FnOnce() -> T
             ENTERED.with(|entered| entered.borrow_mut().truncate(self.0));
         }
     }
-    let _exit = ENTERED.with(|entered| {
+    // As in `current_owners`, the thread-local storage may be gone.
+    let _exit = ENTERED.try_with(|entered| {
         let mut entered = entered.borrow_mut();
         let exit = Exit(entered.len());
         entered.extend(owners);

@@ -11,8 +11,11 @@ use std::sync::mpsc::{Sender, channel};
 
 use arc_swap::ArcSwapOption;
 
-use super::Process;
+use super::{Process, threads};
 use crate::error::{Error, ErrorCode, Result};
+
+#[doc(hidden)]
+pub use super::threads::{Body, Spawn, ThreadHooks};
 
 pub(super) type Callback = Box<dyn FnOnce() + Send>;
 
@@ -27,7 +30,6 @@ static HAS_STOPPED: AtomicBool = AtomicBool::new(false);
 
 thread_local! {
     static NO_WAITING: Cell<bool> = const { Cell::new(false) };
-    static RUNS_CALLBACKS: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Runs `callback` on the callback thread, after the callbacks dispatched before it. A panic in it is logged and goes no
@@ -55,7 +57,7 @@ pub(super) fn call(callback: Callback) {
     if HAS_STOPPED.load(Ordering::Acquire) {
         // Leak the callback, because dropping it could run the caller's code too.
         std::mem::forget(callback);
-    } else if catch_unwind(AssertUnwindSafe(callback)).is_err() {
+    } else if catch_unwind(AssertUnwindSafe(|| threads::call(callback))).is_err() {
         tracing::error!("a callback panicked");
     }
 }
@@ -77,11 +79,6 @@ pub(crate) fn stop() {
 pub fn start() -> Result<()> {
     let none = || Error::new(ErrorCode::Unsupported, "cannot start a thread for callbacks");
     queue().map(drop).ok_or_else(none)
-}
-
-/// Returns whether this is the callback thread.
-pub(super) fn is_current_thread() -> bool {
-    RUNS_CALLBACKS.get()
 }
 
 /// Forbids waiting calls on the current thread, because operations need this thread to make progress.
@@ -113,9 +110,8 @@ fn queue() -> Option<Arc<Queue>> {
         return Some(queue.clone());
     }
     let (callbacks, waiting) = channel::<Callback>();
-    let thread = std::thread::Builder::new().name("zkcoord-callback".into()).spawn(move || {
+    let thread = threads::spawn("zkcoord-callback", move || {
         forbid_waiting();
-        RUNS_CALLBACKS.set(true);
         waiting.into_iter().for_each(call);
     });
     thread.ok()?;

@@ -19,13 +19,13 @@ mod owned_task;
 mod park;
 mod process;
 mod subscription;
+mod threads;
 pub(crate) mod urgent;
 
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak, mpsc};
-use std::thread;
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
@@ -114,7 +114,7 @@ impl Runtime {
                 shared.tokio.block_on(std::future::pending::<()>());
             }
         };
-        thread::Builder::new().name(name.into()).spawn(run).map_err(no_thread)?;
+        threads::spawn(name, run).map_err(no_thread)?;
         let before = place.compare_and_swap(&shared, Some(made.clone()));
         match before.as_ref().filter(|winner| winner.process.is_current()) {
             // Another thread won the race, so use its runtime. Our thread ends unused.

@@ -1,18 +1,26 @@
-//! Callbacks that are called repeatedly, until their subscription ends.
+//! Callbacks that can be ended and waited for.
 
+use std::cell::Cell;
+use std::panic::AssertUnwindSafe;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, StreamExt};
+use parking_lot::Mutex;
 use tokio::sync::oneshot;
-use tokio::task::AbortHandle;
 
 use super::monitor::Monitor;
 use super::{ProcessBound, Runtime, callback};
 use crate::error::{Error, ErrorCode, Result};
 use crate::util::debug::debug_fields;
+use crate::util::once_callback::OnceCallback;
 use crate::util::time::Instant;
+
+thread_local! {
+    /// Identifies the subscription whose callback this thread is running. It is only compared.
+    static RUNNING: Cell<*const Calls> = const { Cell::new(std::ptr::null()) };
+}
 
 /// A registered callback. Dropping it ends the calls: none begins after that. [`wait`](Subscription::wait) also waits for a call
 /// in progress.
@@ -26,14 +34,18 @@ use crate::util::time::Instant;
 /// ```
 #[must_use = "a subscription that is dropped ends the calls"]
 pub struct Subscription {
-    task: ProcessBound<AbortHandle>,
+    /// Drops the callback, or lets a call in progress drop it.
+    unregister: ProcessBound<Unregister>,
     calls: Arc<Calls>,
     detached: bool,
 }
 
 debug_fields!(Subscription, detached);
 
-/// Tracks the calls of one subscription. Aborting its task is not enough to end them, because a call may already be dispatched.
+/// The wrapper keeps a subscription usable in `catch_unwind`.
+type Unregister = AssertUnwindSafe<Box<dyn Fn() + Send + Sync>>;
+
+/// Tracks the calls of one subscription. Unregistering is not enough to end them, because a call may already be dispatched.
 #[derive(Debug, Default)]
 struct Calls {
     state: Monitor<CallState>,
@@ -52,6 +64,7 @@ impl Calls {
         if !state.has_ended {
             state.is_running = true;
             drop(state);
+            RUNNING.set(self);
             let _running = Running(self);
             call();
         }
@@ -63,6 +76,7 @@ struct Running<'a>(&'a Calls);
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
+        RUNNING.set(std::ptr::null());
         self.0.state.lock().is_running = false;
         self.0.state.notify_all();
     }
@@ -93,7 +107,40 @@ impl Subscription {
             }
         });
         let task = task.ok_or_else(Error::forked)?.abort_handle();
-        Ok(Subscription { task: ProcessBound::new(task), calls, detached: false })
+        Ok(Subscription::of(calls, move || task.abort()))
+    }
+
+    /// Returns a subscription for a callback that is called at most once, and the callback to register in its place.
+    pub(crate) fn wrap_once<T: 'static>(
+        callback: impl FnOnce(T) + Send + 'static,
+    ) -> (Subscription, OnceCallback<T>) {
+        let calls = Arc::<Calls>::default();
+        let own_calls = calls.clone();
+        let callback = OnceCallback::new(move |item| own_calls.call_unless_ended(|| callback(item)));
+        (Subscription::of(calls, callback.canceller()), callback)
+    }
+
+    /// Returns a subscription for a callback that has none, such as that of the log, and the function to register in its place.
+    /// That function must be called by one thread at a time. For libzkcoord, whose callbacks may borrow what they use.
+    #[doc(hidden)]
+    pub fn wrap<T>(callback: impl Fn(T) + Send + Sync + 'static) -> (Subscription, impl Fn(T) + Send + Sync) {
+        let (calls, slot) = (Arc::<Calls>::default(), Arc::new(Mutex::new(Some(Arc::new(callback)))));
+        let weak = Arc::downgrade(&slot);
+        let subscription =
+            Subscription::of(calls.clone(), move || drop(weak.upgrade().and_then(|slot| slot.lock().take())));
+        let function = move |item| {
+            let Some(callback) = slot.lock().clone() else { return };
+            calls.call_unless_ended(|| callback(item));
+        };
+        (subscription, function)
+    }
+
+    fn of(calls: Arc<Calls>, unregister: impl Fn() + Send + Sync + 'static) -> Subscription {
+        Subscription {
+            unregister: ProcessBound::new(AssertUnwindSafe(Box::new(unregister))),
+            calls,
+            detached: false,
+        }
     }
 
     /// Lets the calls go on for as long as there are new items.
@@ -126,8 +173,7 @@ impl Subscription {
     pub fn wait(&self, timeout: Duration) -> Result<()> {
         self.end()?;
         let state = self.calls.state.lock();
-        // On the callback thread, the call in progress must be our own caller, so waiting for it would deadlock.
-        if state.is_running && callback::is_current_thread() {
+        if RUNNING.get() == Arc::as_ptr(&self.calls) {
             let message = "a callback cannot wait for its own return; its subscription has ended";
             return Err(Error::new(ErrorCode::WouldDeadlock, message));
         }
@@ -140,7 +186,7 @@ impl Subscription {
 
     /// Prevents any further call from starting.
     fn end(&self) -> Result<()> {
-        self.task.get()?.abort();
+        (self.unregister.get()?.0)();
         self.calls.state.lock().has_ended = true;
         Ok(())
     }

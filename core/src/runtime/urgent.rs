@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 
-use super::Process;
 use super::callback::{Callback, call, dispatch, forbid_waiting};
 use super::monitor::Monitor;
+use super::{Process, threads};
 use crate::util::time::Instant;
 
 const MAX_THREADS: usize = 32;
@@ -52,7 +52,7 @@ fn run_on(pool: &Arc<Pool>, callback: Callback) {
     state.threads += 1;
     drop(state);
     let worker = pool.clone();
-    let thread = std::thread::Builder::new().name("zkcoord-loss".into()).spawn(move || work(&worker));
+    let thread = threads::spawn("zkcoord-loss", move || work(&worker));
     if thread.is_err() {
         let mut state = pool.state.lock();
         state.threads -= 1;

@@ -11,6 +11,7 @@ use crate::locks::scope::{current_owners, thread_owner};
 use crate::runtime::ProcessBound;
 use crate::session::{Loss, TrackedNode};
 use crate::util::debug::debug_fields;
+use crate::util::once_callback::OnceCallback;
 
 /// Represents a loss callback that has not returned. Until it is dropped, the nodes of the lost lock stay, for the grace period
 /// at most. For bindings that run such callbacks in an event loop.
@@ -20,6 +21,16 @@ pub struct LossHandler {
 }
 
 debug_fields!(LossHandler);
+
+impl LossHandler {
+    /// Returns a function that keeps this handler until `callback` has returned.
+    pub(super) fn around(self, callback: impl FnOnce(Loss) + Send) -> impl FnOnce(Loss) + Send {
+        move |loss| {
+            callback(loss);
+            drop(self);
+        }
+    }
+}
 
 #[derive(Debug)]
 struct HandledNodes {
@@ -76,11 +87,7 @@ impl Guard {
         handler: LossHandler,
         callback: impl FnOnce(Loss) + Send + 'static,
     ) -> Result<()> {
-        let handle = move |loss| {
-            callback(loss);
-            drop(handler);
-        };
-        self.register_once(handle, Hold::on_lost)
+        self.register_once(&OnceCallback::new(handler.around(callback)), Hold::on_lost)
     }
 
     /// Registers a [`LossHandler`].

@@ -3,18 +3,18 @@
 mod admission;
 mod loss_handler;
 mod release;
+mod subscribe;
 mod write;
 
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, SystemTime};
 
 use futures_util::future::select_all;
-use parking_lot::Mutex;
 
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::HeldNode;
-use crate::locks::held::hold::{Callback, Hold, Listener};
+use crate::locks::held::hold::{Hold, Listener};
 use crate::locks::held::write_order::WriteOrder;
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
@@ -22,6 +22,7 @@ use crate::session::{Loss, Session, TrackedNode};
 use crate::stats::Held;
 use crate::util::debug::debug_fields;
 use crate::util::few::Few;
+use crate::util::once_callback::OnceCallback;
 
 pub(crate) use admission::Admission;
 pub use loss_handler::LossHandler;
@@ -439,29 +440,16 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn on_revoke(&self, callback: impl FnOnce() + Send + 'static) -> Result<()> {
-        self.register_once(|()| callback(), Hold::on_revoke)
+        self.register_once(&OnceCallback::new(|()| callback()), Hold::on_revoke)
     }
 
     /// Registers `callback` with every hold, and calls it only for the first hold that fires.
-    fn register_once<E: 'static>(
+    fn register_once<E: Clone>(
         &self,
-        callback: impl FnOnce(E) + Send + 'static,
-        register: impl Fn(&Hold, Callback<E>),
+        callback: &OnceCallback<E>,
+        register: impl Fn(&Hold, OnceCallback<E>),
     ) -> Result<()> {
-        let callback = Arc::new(Mutex::new(Some(callback)));
-        for hold in &self.state.get()?.holds {
-            let callback = callback.clone();
-            register(
-                hold,
-                Box::new(move |event| {
-                    // Take the callback out first, so that the mutex is not held while it runs.
-                    let callback = callback.lock().take();
-                    if let Some(callback) = callback {
-                        callback(event);
-                    }
-                }),
-            );
-        }
+        self.state.get()?.holds.iter().for_each(|hold| register(hold, callback.clone()));
         Ok(())
     }
 }
