@@ -116,10 +116,6 @@ pub mod callback {
 
     pub(crate) fn stop() {}
 
-    pub(super) fn is_current_thread() -> bool {
-        false
-    }
-
     /// Refuses to wait, because the thread of a simulation runs everything.
     pub fn check_may_wait() -> Result<()> {
         Err(crate::error::Error::internal("a blocking call in a simulation"))
