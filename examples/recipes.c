@@ -21,7 +21,8 @@ static void check(zkcoord_status status) {
 static void set_flag(void *flag) { *(atomic_bool *)flag = true; }
 
 static void mutex_with_options(void) {
-    static atomic_bool lost; /* outlives the guard, so it needs no destroy function */
+    atomic_bool lost = false;
+    zkcoord_subscription *listening;
     zkcoord_acquire_options *options = zkcoord_acquire_options_new();
     zkcoord_mutex *mutex;
     zkcoord_guard *guard;
@@ -30,10 +31,12 @@ static void mutex_with_options(void) {
     check(zkcoord_acquire_options_set_max_hold(options, 60000, &err));
     check(zkcoord_mutex_new(client, "/examples/report", &mutex, &err));
     check(zkcoord_mutex_acquire_with_options(mutex, TIMEOUT, options, &guard, &err));
-    check(zkcoord_guard_on_lost(guard, set_flag, &lost, NULL, &err));
+    check(zkcoord_guard_subscribe_lost(guard, set_flag, &lost, NULL, &listening, &err));
     check(zkcoord_mutex_inspect(mutex, TIMEOUT, &queue, &err));
     if (!lost && zkcoord_queue_count(queue)) printf("held by %s\n", zkcoord_queue_identity(queue, 0));
     zkcoord_queue_free(queue);
+    zkcoord_subscription_wait(listening, -1); /* before `lost` goes out of scope */
+    zkcoord_subscription_free(listening);
     zkcoord_guard_free(guard);
     zkcoord_mutex_free(mutex);
     zkcoord_acquire_options_free(options);

@@ -27,16 +27,21 @@
  * Threads    Every function may be called from any thread at any time, with two exceptions: an object must not be freed
  *            while another call uses it, and options must be used by one thread at a time. Any thread may use and
  *            release a guard. Only for a zkcoord_reentrant_mutex and a zkcoord_rw_lock does it matter which thread
- *            acquires the lock, or which owner, if zkcoord_mutex_options_set_owner() names one.
+ *            acquires the lock, or which owner, if zkcoord_mutex_options_set_owner() names one. If tasks share threads,
+ *            see ZKCOORD_OWNER_EACH_CALL and zkcoord_set_thread_owner().
  *            A thread needs 128 KiB of stack. pthread_cancel() takes effect after a call, not in it.
- * Callbacks  Run on a thread of zkcoord, one after another. Only those of zkcoord_guard_on_lost() run at once, on other
+ * Callbacks  Run on a thread of zkcoord, one after another. Only those for the loss of a lock run at once, on other
  *            threads, also while other callbacks run. They are never called inside the function that registers them, but
  *            may be called before it has returned. In a callback, blocking functions fail with
  *            ZKCOORD_STATUS_WOULD_DEADLOCK; asynchronous functions are allowed. A callback should be short, and must
  *            not let a C++ exception escape. `destroy(user_data)` runs on the same thread, exactly once, after the last
  *            use of `user_data`, even if the callback is never called or its registration fails. `destroy` may be NULL.
- *            A callback that is called repeatedly has a subscription, which is stored before the first call. To free
- *            what such a callback uses, call zkcoord_subscription_wait() before.
+ *            Before you free what a callback uses, end it with zkcoord_subscription_wait(), or wait for its operation
+ *            with zkcoord_op_wait(). `*subscription` is set before the first call; free it with
+ *            zkcoord_subscription_free(). With NULL as `subscription`, or without that parameter, a callback can still
+ *            run after its object is freed, so it must own what it uses until `destroy`.
+ * Signals    The threads of zkcoord block all signals but faults and SIGPROF. A callback runs with the program's mask,
+ *            which child processes inherit, so block the signals that you wait for before you first connect.
  * Async      zkcoord_x_async() starts the same operation as zkcoord_x() and does not block. If it returns
  *            ZKCOORD_STATUS_OK, `done` is called exactly once, with the status and the result that zkcoord_x() would
  *            have returned. `done` owns a new object that it receives, and must free it. The `error` that `done`
@@ -85,6 +90,9 @@
 #define ZKCOORD_VERSION_MAJOR @MAJOR@
 #define ZKCOORD_VERSION_MINOR @MINOR@
 #define ZKCOORD_VERSION_PATCH @PATCH@
+
+/** For zkcoord_mutex_options_set_owner(): every call is a new owner, so tasks that share a thread exclude each other. */
+#define ZKCOORD_OWNER_EACH_CALL (-2)
 
 /** Marks every function of the library. Define ZKCOORD_STATIC to link the static library on Windows. */
 #if defined(_WIN32) && !defined(ZKCOORD_STATIC)

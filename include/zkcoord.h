@@ -30,16 +30,21 @@
  * Threads    Every function may be called from any thread at any time, with two exceptions: an object must not be freed
  *            while another call uses it, and options must be used by one thread at a time. Any thread may use and
  *            release a guard. Only for a zkcoord_reentrant_mutex and a zkcoord_rw_lock does it matter which thread
- *            acquires the lock, or which owner, if zkcoord_mutex_options_set_owner() names one.
+ *            acquires the lock, or which owner, if zkcoord_mutex_options_set_owner() names one. If tasks share threads,
+ *            see ZKCOORD_OWNER_EACH_CALL and zkcoord_set_thread_owner().
  *            A thread needs 128 KiB of stack. pthread_cancel() takes effect after a call, not in it.
- * Callbacks  Run on a thread of zkcoord, one after another. Only those of zkcoord_guard_on_lost() run at once, on other
+ * Callbacks  Run on a thread of zkcoord, one after another. Only those for the loss of a lock run at once, on other
  *            threads, also while other callbacks run. They are never called inside the function that registers them, but
  *            may be called before it has returned. In a callback, blocking functions fail with
  *            ZKCOORD_STATUS_WOULD_DEADLOCK; asynchronous functions are allowed. A callback should be short, and must
  *            not let a C++ exception escape. `destroy(user_data)` runs on the same thread, exactly once, after the last
  *            use of `user_data`, even if the callback is never called or its registration fails. `destroy` may be NULL.
- *            A callback that is called repeatedly has a subscription, which is stored before the first call. To free
- *            what such a callback uses, call zkcoord_subscription_wait() before.
+ *            Before you free what a callback uses, end it with zkcoord_subscription_wait(), or wait for its operation
+ *            with zkcoord_op_wait(). `*subscription` is set before the first call; free it with
+ *            zkcoord_subscription_free(). With NULL as `subscription`, or without that parameter, a callback can still
+ *            run after its object is freed, so it must own what it uses until `destroy`.
+ * Signals    The threads of zkcoord block all signals but faults and SIGPROF. A callback runs with the program's mask,
+ *            which child processes inherit, so block the signals that you wait for before you first connect.
  * Async      zkcoord_x_async() starts the same operation as zkcoord_x() and does not block. If it returns
  *            ZKCOORD_STATUS_OK, `done` is called exactly once, with the status and the result that zkcoord_x() would
  *            have returned. `done` owns a new object that it receives, and must free it. The `error` that `done`
@@ -88,6 +93,9 @@
 #define ZKCOORD_VERSION_MAJOR 0
 #define ZKCOORD_VERSION_MINOR 1
 #define ZKCOORD_VERSION_PATCH 6
+
+/** For zkcoord_mutex_options_set_owner(): every call is a new owner, so tasks that share a thread exclude each other. */
+#define ZKCOORD_OWNER_EACH_CALL (-2)
 
 /** Marks every function of the library. Define ZKCOORD_STATIC to link the static library on Windows. */
 #if defined(_WIN32) && !defined(ZKCOORD_STATIC)
@@ -307,6 +315,29 @@ ZKCOORD_API zkcoord_status zkcoord_op_wait(const zkcoord_op *op, int64_t timeout
  */
 ZKCOORD_API void zkcoord_op_free(zkcoord_op *op);
 
+/* Callbacks that can be ended and waited for ----------------------------------------------------------------------- */
+
+/**
+ * The registration of a callback, until the subscription is freed or there is nothing more to report.
+ */
+typedef struct zkcoord_subscription zkcoord_subscription;
+
+/**
+ * Ends the calls, and blocks until a call in progress has returned. What `fn` uses may be freed then, except for a
+ * `user_data` that has a `destroy`, which follows soon. The subscription must still be freed.
+ *
+ * Returns ZKCOORD_STATUS_WOULD_DEADLOCK in `fn` itself, and ZKCOORD_STATUS_TIMEOUT if the call takes longer. No further
+ * call begins in either case. Other callbacks may call this function.
+ */
+ZKCOORD_API zkcoord_status zkcoord_subscription_wait(const zkcoord_subscription *subscription, int64_t timeout_ms);
+
+/**
+ * Takes ownership of the subscription, ends its calls and frees it. No call begins after this, and `user_data` is
+ * destroyed. Does not wait for a call in progress, as zkcoord_subscription_wait() does. NULL is allowed. May be called
+ * in the callback.
+ */
+ZKCOORD_API void zkcoord_subscription_free(zkcoord_subscription *subscription);
+
 /* The log ---------------------------------------------------------------------------------------------------------- */
 
 /**
@@ -343,7 +374,8 @@ typedef void (*zkcoord_log_fn)(zkcoord_log_level level, const char *message, voi
 /**
  * Sets the callback that receives the log lines of all clients in the process, down to `level`, a zkcoord_log_level:
  * with ZKCOORD_LOG_LEVEL_WARN, warnings and errors. Replaces the previous callback; initially there is none. With NULL
- * as `fn`, or with ZKCOORD_LOG_LEVEL_OFF, no callback is called any more.
+ * as `fn`, or with ZKCOORD_LOG_LEVEL_OFF, no callback is called any more. Lines that are already queued still go to the
+ * previous callback; to end it and wait for it, use zkcoord_subscribe_log().
  *
  * See "Callbacks" above for `destroy`. As `fn` runs on the callback thread, a slow `fn` delays other callbacks, but no
  * client. If more than 1000 lines are waiting for it, further lines are dropped, and the next line is preceded by one
@@ -360,29 +392,17 @@ zkcoord_status zkcoord_set_log(int32_t level,
                                zkcoord_destroy_fn destroy,
                                zkcoord_error **err);
 
-/* Callbacks that are called repeatedly ----------------------------------------------------------------------------- */
-
 /**
- * The registration of a callback that is called repeatedly, until the subscription is freed or there is nothing more
- * to report.
+ * Like zkcoord_set_log(), but returns a new subscription; see "Callbacks" above. `fn` must not be NULL. The end of the
+ * subscription neither restores an earlier callback nor affects a later one.
  */
-typedef struct zkcoord_subscription zkcoord_subscription;
-
-/**
- * Ends the calls, and blocks until a call in progress has returned. What `fn` uses may be freed then, except for a
- * `user_data` that has a `destroy`, which follows soon. The subscription must still be freed.
- *
- * Returns ZKCOORD_STATUS_WOULD_DEADLOCK in `fn` itself, and ZKCOORD_STATUS_TIMEOUT if the call takes longer. No further
- * call begins in either case. Other callbacks may call this function.
- */
-ZKCOORD_API zkcoord_status zkcoord_subscription_wait(const zkcoord_subscription *subscription, int64_t timeout_ms);
-
-/**
- * Takes ownership of the subscription, ends its calls and frees it. No call begins after this, and `user_data` is
- * destroyed. Does not wait for a call in progress, as zkcoord_subscription_wait() does. NULL is allowed. May be called
- * in the callback.
- */
-ZKCOORD_API void zkcoord_subscription_free(zkcoord_subscription *subscription);
+ZKCOORD_API
+zkcoord_status zkcoord_subscribe_log(int32_t level,
+                                     zkcoord_log_fn fn,
+                                     void *user_data,
+                                     zkcoord_destroy_fn destroy,
+                                     zkcoord_subscription **subscription,
+                                     zkcoord_error **err);
 
 /* Options for connecting ------------------------------------------------------------------------------------------- */
 
@@ -565,6 +585,11 @@ zkcoord_status zkcoord_options_set_tls_verify_hostname(zkcoord_options *options,
 ZKCOORD_API zkcoord_status zkcoord_options_set_acl(zkcoord_options *options, const char *acl, zkcoord_error **err);
 
 /**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_options_free().
+ */
+ZKCOORD_API zkcoord_options *zkcoord_options_clone(const zkcoord_options *options);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Clients that were connected with them are not
  * affected.
  */
@@ -706,7 +731,8 @@ zkcoord_status zkcoord_client_request_revoke_async(const zkcoord_client *client,
  *
  * First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
  * or zkcoord_turn_start(), for the grace period at most. If the calling thread has announced one, the call returns with
- * the locks still held, and the session ends with that function, with the grace period, or at exit().
+ * the locks still held, and the session ends with that function, with the grace period, or at exit(). A task that
+ * zkcoord_set_thread_owner() names counts as a thread of its own.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
  */
@@ -951,6 +977,34 @@ zkcoord_status zkcoord_sweep_options_set_on_path(zkcoord_sweep_options *options,
                                                  zkcoord_error **err);
 
 /**
+ * Like zkcoord_sweep_options_set_on_progress(), but returns a new subscription; see "Callbacks" above.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_sweep_options_subscribe_progress(zkcoord_sweep_options *options,
+                                                        zkcoord_sweep_progress_fn fn,
+                                                        void *user_data,
+                                                        zkcoord_destroy_fn destroy,
+                                                        zkcoord_subscription **subscription,
+                                                        zkcoord_error **err);
+
+/**
+ * Like zkcoord_sweep_options_set_on_path(), but returns a new subscription; see "Callbacks" above.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_sweep_options_subscribe_path(zkcoord_sweep_options *options,
+                                                    zkcoord_sweep_path_fn fn,
+                                                    void *user_data,
+                                                    zkcoord_destroy_fn destroy,
+                                                    zkcoord_subscription **subscription,
+                                                    zkcoord_error **err);
+
+/**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_sweep_options_free().
+ * The copy shares their callbacks.
+ */
+ZKCOORD_API zkcoord_sweep_options *zkcoord_sweep_options_clone(const zkcoord_sweep_options *options);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Calls that were started with them are not affected.
  */
 ZKCOORD_API void zkcoord_sweep_options_free(zkcoord_sweep_options *options);
@@ -1168,7 +1222,11 @@ zkcoord_status zkcoord_key_path(const char *base,
  *
  * With 0, the default, a blocking call acquires the lock for the thread, and each asynchronous call for an owner of its
  * own, so that the tasks of an event loop exclude each other. With a negative number, asynchronous calls acquire it for
- * the thread too. zkcoord_mutex_options_set_owner() takes precedence.
+ * the thread too. zkcoord_mutex_options_set_owner() takes precedence; ZKCOORD_OWNER_EACH_CALL is for that function only.
+ *
+ * A number greater than 0 also identifies the task in zkcoord_work_start() and zkcoord_turn_start(), on whichever thread
+ * it continues. If another task then finds that the lock is lost, the lock does not pass on while the function runs and
+ * the session lives. If another task closes the client, it waits for the function.
  */
 ZKCOORD_API int64_t zkcoord_set_thread_owner(int64_t owner);
 
@@ -1269,6 +1327,9 @@ ZKCOORD_API zkcoord_status zkcoord_guard_max_hold(const zkcoord_guard *guard, in
  * Calls `fn(user_data)` once when the lock is lost: soon, if it is lost already; never, if it is released or freed
  * first. It runs on a thread that no other callback keeps busy. May be called several times. See "Callbacks" above
  * for `destroy`, which may be NULL.
+ *
+ * `fn` can still start after the guard is freed, so it must own all that it uses. Otherwise use
+ * zkcoord_guard_subscribe_lost().
  */
 ZKCOORD_API
 zkcoord_status zkcoord_guard_on_lost(const zkcoord_guard *guard,
@@ -1276,6 +1337,18 @@ zkcoord_status zkcoord_guard_on_lost(const zkcoord_guard *guard,
                                      void *user_data,
                                      void (*destroy)(void *user_data),
                                      zkcoord_error **err);
+
+/**
+ * Like zkcoord_guard_on_lost(), but returns a new subscription; see "Callbacks" above. Once that has ended, `fn` no longer
+ * counts as listening for the loss. The subscription does not keep the lock held.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_guard_subscribe_lost(const zkcoord_guard *guard,
+                                            void (*fn)(void *user_data),
+                                            void *user_data,
+                                            zkcoord_destroy_fn destroy,
+                                            zkcoord_subscription **subscription,
+                                            zkcoord_error **err);
 
 /**
  * Returns whether another client has asked for the release of the lock, with zkcoord_client_request_revoke() or
@@ -1287,6 +1360,9 @@ ZKCOORD_API bool zkcoord_guard_is_revoke_requested(const zkcoord_guard *guard);
  * Calls `fn(user_data)` once when another client asks for the release of the lock: soon, if that has happened
  * already; never, if the lock is released, freed or lost first. May be called several times. See "Callbacks" above
  * for `destroy`, which may be NULL.
+ *
+ * `fn` can still start after the guard is freed, so it must own all that it uses. Otherwise use
+ * zkcoord_guard_subscribe_revoke().
  */
 ZKCOORD_API
 zkcoord_status zkcoord_guard_on_revoke(const zkcoord_guard *guard,
@@ -1294,6 +1370,17 @@ zkcoord_status zkcoord_guard_on_revoke(const zkcoord_guard *guard,
                                        void *user_data,
                                        void (*destroy)(void *user_data),
                                        zkcoord_error **err);
+
+/**
+ * Like zkcoord_guard_on_revoke(), but returns a new subscription; see "Callbacks" above.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_guard_subscribe_revoke(const zkcoord_guard *guard,
+                                              void (*fn)(void *user_data),
+                                              void *user_data,
+                                              zkcoord_destroy_fn destroy,
+                                              zkcoord_subscription **subscription,
+                                              zkcoord_error **err);
 
 /**
  * Sets the data of the node at `path`, below the client's chroot, on two conditions, which the server itself
@@ -1547,6 +1634,23 @@ zkcoord_status zkcoord_acquire_options_set_on_queued(zkcoord_acquire_options *op
                                                      zkcoord_error **err);
 
 /**
+ * Like zkcoord_acquire_options_set_on_queued(), but returns a new subscription; see "Callbacks" above.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_acquire_options_subscribe_queued(zkcoord_acquire_options *options,
+                                                        zkcoord_position_fn fn,
+                                                        void *user_data,
+                                                        zkcoord_destroy_fn destroy,
+                                                        zkcoord_subscription **subscription,
+                                                        zkcoord_error **err);
+
+/**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_acquire_options_free().
+ * The copy shares their callbacks.
+ */
+ZKCOORD_API zkcoord_acquire_options *zkcoord_acquire_options_clone(const zkcoord_acquire_options *options);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Calls that were started with them are not affected.
  */
 ZKCOORD_API void zkcoord_acquire_options_free(zkcoord_acquire_options *options);
@@ -1618,7 +1722,10 @@ zkcoord_status zkcoord_mutex_options_set_linger(zkcoord_mutex_options *options,
  * owner, also on the same thread. If it acquires a zkcoord_mutex again, or campaigns again while it leads, that fails
  * with ZKCOORD_STATUS_WOULD_DEADLOCK, where it would otherwise wait for itself.
  *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `owner` is negative.
+ * With ZKCOORD_OWNER_EACH_CALL, every call is a new owner, which waits for all others. Use it where tasks share threads
+ * and have no numbers, as goroutines do. The lock is then not reentrant.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other negative `owner`.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_mutex_options_set_owner(zkcoord_mutex_options *options,
@@ -1647,6 +1754,11 @@ ZKCOORD_API
 zkcoord_status zkcoord_mutex_options_set_name(zkcoord_mutex_options *options,
                                               const char *name,
                                               zkcoord_error **err);
+
+/**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_mutex_options_free().
+ */
+ZKCOORD_API zkcoord_mutex_options *zkcoord_mutex_options_clone(const zkcoord_mutex_options *options);
 
 /**
  * Takes ownership of the options and frees them. NULL is allowed. Locks that were created with them are not affected.
@@ -2513,7 +2625,8 @@ ZKCOORD_API zkcoord_guard *zkcoord_work_guard(const zkcoord_work *work);
 
 /**
  * Announces that the function is about to run on the calling thread. If another thread closes the client or exits the
- * process, it waits for zkcoord_work_complete(), for the grace period at most.
+ * process, it waits for zkcoord_work_complete(), for the grace period at most. Where tasks share threads, name them with
+ * zkcoord_set_thread_owner().
  *
  * Returns false if the function must not be called, because the lock is lost or the loop is ending; the work is then
  * complete. Also returns false for NULL and in a child of fork().
@@ -2644,6 +2757,11 @@ zkcoord_status zkcoord_once_options_set_name(zkcoord_once_options *options,
                                              zkcoord_error **err);
 
 /**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_once_options_free().
+ */
+ZKCOORD_API zkcoord_once_options *zkcoord_once_options_clone(const zkcoord_once_options *options);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Jobs that were created with them are not affected.
  */
 ZKCOORD_API void zkcoord_once_options_free(zkcoord_once_options *options);
@@ -2693,7 +2811,8 @@ ZKCOORD_API int64_t zkcoord_turn_since(const zkcoord_turn *turn);
 /**
  * Announces that the job is about to run on the calling thread. If another thread closes the client or exits the
  * process, it waits for the end of the turn, for the grace period at most. Set `can_stop` if the job watches
- * its guard, which is then lost after two thirds of that time.
+ * its guard, which is then lost after two thirds of that time. Where tasks share threads, name them with
+ * zkcoord_set_thread_owner().
  *
  * Fails with ZKCOORD_STATUS_CLOSED if the session is about to close; the turn is then withdrawn. Fails with
  * ZKCOORD_STATUS_LOCK_LOST if the turn is over, and with ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn.
@@ -3755,6 +3874,11 @@ zkcoord_status zkcoord_counter_options_set_name(zkcoord_counter_options *options
                                                 zkcoord_error **err);
 
 /**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_counter_options_free().
+ */
+ZKCOORD_API zkcoord_counter_options *zkcoord_counter_options_clone(const zkcoord_counter_options *options);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
  * affected.
  */
@@ -4303,6 +4427,12 @@ zkcoord_status zkcoord_striped_counter_options_set_name(zkcoord_striped_counter_
                                                         zkcoord_error **err);
 
 /**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_striped_counter_options_free().
+ */
+ZKCOORD_API
+zkcoord_striped_counter_options *zkcoord_striped_counter_options_clone(const zkcoord_striped_counter_options *options);
+
+/**
  * Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
  * affected.
  */
@@ -4466,6 +4596,12 @@ ZKCOORD_API
 zkcoord_status zkcoord_window_counter_options_set_name(zkcoord_window_counter_options *options,
                                                        const char *name,
                                                        zkcoord_error **err);
+
+/**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_window_counter_options_free().
+ */
+ZKCOORD_API
+zkcoord_window_counter_options *zkcoord_window_counter_options_clone(const zkcoord_window_counter_options *options);
 
 /**
  * Takes ownership of the options and frees them. NULL is allowed. Counters that were created with them are not
@@ -4964,6 +5100,11 @@ ZKCOORD_API
 zkcoord_status zkcoord_rate_limiter_options_set_name(zkcoord_rate_limiter_options *options,
                                                      const char *name,
                                                      zkcoord_error **err);
+
+/**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_rate_limiter_options_free().
+ */
+ZKCOORD_API zkcoord_rate_limiter_options *zkcoord_rate_limiter_options_clone(const zkcoord_rate_limiter_options *options);
 
 /**
  * Takes ownership of the options and frees them. NULL is allowed. Rate limiters that were created with them are not
@@ -5502,6 +5643,11 @@ ZKCOORD_API
 zkcoord_status zkcoord_miss_guard_options_set_name(zkcoord_miss_guard_options *options,
                                                    const char *name,
                                                    zkcoord_error **err);
+
+/**
+ * Returns a new copy of the options, or NULL for NULL; free it with zkcoord_miss_guard_options_free().
+ */
+ZKCOORD_API zkcoord_miss_guard_options *zkcoord_miss_guard_options_clone(const zkcoord_miss_guard_options *options);
 
 /**
  * Takes ownership of the options and frees them. NULL is allowed. Miss guards that were created with them are not

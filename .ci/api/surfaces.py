@@ -78,9 +78,9 @@ def c() -> Surface:
     objects = re.findall(r"^typedef struct zkcoord_(\w+)", text, re.MULTILINE)
     found: Surface = {}
     for name, signature in functions:
-        if name.endswith(("_free", "_async", "options_new")):
+        if name.endswith(("_free", "_async", "options_new", "options_clone")):
             continue
-        if option := re.match(r"(?:(\w+)_)?options_(?:set|add)_(\w+)", name):
+        if option := re.match(r"(?:(\w+)_)?options_(?:set|add|subscribe)_(\w+)", name):
             found[f"{camel(option[1] or 'client')}({option[2]})"] = f"zkcoord_{name}"
             continue
         made = max((one for one in objects if name.startswith(f"{one}_")), key=len, default="")

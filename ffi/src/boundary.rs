@@ -13,6 +13,9 @@ use crate::status::zkcoord_status;
 
 /// Runs the body of an exported function. Stores its error in `*err`; a panic becomes an `INTERNAL` error.
 pub(crate) fn run(err: *mut *mut zkcoord_error, body: impl FnOnce() -> Result<(), Error>) -> zkcoord_status {
+    // Every call that can start the first thread comes through here.
+    #[cfg(unix)]
+    crate::signals::install_hooks();
     let body = || body().inspect_err(|error| hold_back_at_exit(error.code()));
     let outcome = uninterrupted(body).unwrap_or_else(|panic| Err(internal_error(&*panic)));
     let status = outcome.as_ref().err().into();

@@ -10,6 +10,7 @@ use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::into_c::{IntoC, Zeroable};
 use crate::op::{wait, zkcoord_bool_fn, zkcoord_destroy_fn, zkcoord_done_fn};
+use crate::owner::as_closer;
 use crate::pointer::{free, given, given_mut, handle};
 use crate::status::zkcoord_status;
 use crate::subscription::{subscribe, zkcoord_subscription};
@@ -59,6 +60,8 @@ exported! {
     fn zkcoord_client_connect(hosts: *const c_char, options: Option<&zkcoord_options>) -> *mut zkcoord_client {
         // SAFETY: borrowed for the call.
         let hosts = unsafe { text("hosts", hosts) }?;
+        #[cfg(unix)]
+        crate::signals::note_connect();
         TimeUnit::Milliseconds.use_in_messages();
         options.map_or_else(|| Client::builder(hosts), |options| options.builder(hosts)).connect()
     }
@@ -139,12 +142,14 @@ exported! {
     ///
     /// First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
     /// or zkcoord_turn_start(), for the grace period at most. If the calling thread has announced one, the call returns with
-    /// the locks still held, and the session ends with that function, with the grace period, or at exit().
+    /// the locks still held, and the session ends with that function, with the grace period, or at exit(). A task that
+    /// zkcoord_set_thread_owner() names counts as a thread of its own.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
     fn zkcoord_client_close(client: *mut zkcoord_client, timeout_ms: i64) {
         // SAFETY: borrowed for the call.
-        timed(unsafe { given_mut("client", client) }?.0.close(), timeout_ms)
+        let client = unsafe { given_mut("client", client) }?;
+        timed(as_closer(|| client.0.close()), timeout_ms)
     }
     async fn zkcoord_client_close_async(done: zkcoord_done_fn);
 }
@@ -167,7 +172,7 @@ pub extern "C" fn zkcoord_client_free(client: Option<Box<zkcoord_client>>) {
 /// Returns ZKCOORD_STATUS_TIMEOUT if a server does not confirm it in time, and ZKCOORD_STATUS_WOULD_DEADLOCK in a callback.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_shutdown(timeout_ms: i64) -> zkcoord_status {
-    run(std::ptr::null_mut(), || wait(timed(zkcoord_core::shutdown(), timeout_ms)))
+    run(std::ptr::null_mut(), || wait(timed(as_closer(zkcoord_core::shutdown), timeout_ms)))
 }
 
 fn state_into_c(state: State) -> Result<zkcoord_state, Error> {

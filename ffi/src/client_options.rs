@@ -12,7 +12,7 @@ use crate::text::{slice, text};
 use crate::time::{duration, timeout};
 
 /// Options for zkcoord_client_connect(). Must not be set by two threads at the same time, nor while they are in use.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct zkcoord_options {
     session_timeout: Option<Duration>,
     connect_timeout: Option<Duration>,
@@ -241,6 +241,12 @@ exported! {
         // SAFETY: borrowed for the call.
         options.acl = Acl::from_name(unsafe { text("acl", acl) }?)?;
     }
+}
+
+/// Returns a new copy of the options, or NULL for NULL; free it with zkcoord_options_free().
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_options_clone(options: Option<&zkcoord_options>) -> *mut zkcoord_options {
+    options.cloned().map_or(std::ptr::null_mut(), handle)
 }
 
 /// Takes ownership of the options and frees them. NULL is allowed. Clients that were connected with them are not

@@ -12,6 +12,7 @@ use crate::locks::guard::{zkcoord_guard, zkcoord_guard_fn};
 use crate::locks::mutex_options::{labelled, zkcoord_mutex_options};
 use crate::locks::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::op::{call_done, zkcoord_destroy_fn};
+use crate::owner::Owner;
 use crate::panic::run_infallible;
 use crate::pointer::{free, given, handle};
 use crate::run_loop::{on_error, zkcoord_run_loop};
@@ -43,8 +44,7 @@ exported! {
         // SAFETY: borrowed for the call.
         let election = client.0.election(unsafe { text("path", path) }?);
         let mut election = labelled!(election, options).scheme(zkcoord_mutex_options::scheme(options)?);
-        let owner = zkcoord_mutex_options::owner(options);
-        if owner > 0 {
+        if let Owner::Named(owner) = zkcoord_mutex_options::owner(options) {
             election = election.owned_by(owner);
         }
         election.path()?;

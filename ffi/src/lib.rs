@@ -16,9 +16,9 @@ pub mod error;
 
 pub mod op;
 
-pub mod log;
-
 pub mod subscription;
+
+pub mod log;
 
 pub mod client_options;
 
@@ -61,5 +61,8 @@ mod into_c;
 mod number;
 mod panic;
 mod pointer;
+/// cbindgen:ignore
+#[cfg(unix)]
+mod signals;
 mod text;
 mod time;

@@ -1,15 +1,16 @@
 //! The log.
 
-use std::ffi::{c_char, c_void};
+use std::ffi::{CString, c_char, c_void};
 
-use zkcoord_core::Error;
 use zkcoord_core::log::{self, Level};
+use zkcoord_core::{Error, Subscription};
 
 use crate::boundary::run;
 use crate::callback::UserData;
 use crate::error::zkcoord_error;
 use crate::op::zkcoord_destroy_fn;
 use crate::status::zkcoord_status;
+use crate::subscription::{subscribe, zkcoord_subscription};
 use crate::text::owned;
 
 /// The severity of a log line.
@@ -34,7 +35,8 @@ pub type zkcoord_log_fn =
 
 /// Sets the callback that receives the log lines of all clients in the process, down to `level`, a zkcoord_log_level:
 /// with ZKCOORD_LOG_LEVEL_WARN, warnings and errors. Replaces the previous callback; initially there is none. With NULL
-/// as `fn`, or with ZKCOORD_LOG_LEVEL_OFF, no callback is called any more.
+/// as `fn`, or with ZKCOORD_LOG_LEVEL_OFF, no callback is called any more. Lines that are already queued still go to the
+/// previous callback; to end it and wait for it, use zkcoord_subscribe_log().
 ///
 /// See "Callbacks" above for `destroy`. As `fn` runs on the callback thread, a slow `fn` delays other callbacks, but no
 /// client. If more than 1000 lines are waiting for it, further lines are dropped, and the next line is preceded by one
@@ -63,6 +65,30 @@ pub unsafe extern "C" fn zkcoord_set_log(
             // SAFETY: the caller passed both, to be called like this on the callback thread.
             unsafe { function(level.into(), owned(line).as_ptr(), user_data.pointer()) };
         })
+    })
+}
+
+/// Like zkcoord_set_log(), but returns a new subscription; see "Callbacks" above. `fn` must not be NULL. The end of the
+/// subscription neither restores an earlier callback nor affects a later one.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn zkcoord_subscribe_log(
+    level: i32,
+    r#fn: zkcoord_log_fn,
+    user_data: *mut c_void,
+    destroy: zkcoord_destroy_fn,
+    subscription: *mut *mut zkcoord_subscription,
+    err: *mut *mut zkcoord_error,
+) -> zkcoord_status {
+    subscribe(r#fn, user_data, destroy, subscription, err, |function, listener| {
+        let (subscription, callback) = Subscription::wrap(move |(level, line): (Level, CString)| {
+            // SAFETY: the caller passed both, to be called like this on the callback thread.
+            unsafe { function(level.into(), line.as_ptr(), listener.user_data()) };
+        });
+        match level_from_c(level)? {
+            Some(level) => log::set(level, move |level, line| callback((level, owned(line))))?,
+            None => log::unset(),
+        }
+        Ok(subscription)
     })
 }
 

@@ -1,14 +1,20 @@
 //! The owner for which a call acquires a lock.
 //!
-//! It matters for locks that their owner may acquire again, and for the detection of deadlocks.
+//! It matters for locks that their owner may acquire again, for the detection of deadlocks, and to tell the calls of a
+//! running function from those of other tasks on its thread.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::sync::{Arc, OnceLock, Weak};
 
-use zkcoord_core::{thread_owner, unique_owner};
+use zkcoord_core::{Error, thread_owner, unique_owner, within};
+
+use crate::number::number;
 
 thread_local! {
     static THREAD_OWNER: Cell<i64> = const { Cell::new(0) };
     static STARTS_OPERATION: Cell<bool> = const { Cell::new(false) };
+    /// The named tasks that have started a function on this thread. An entry expires when its work or turn is freed.
+    static STARTERS: RefCell<Vec<Weak<u64>>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Sets the owner for which the calling thread acquires locks from now on, and returns the previous one. For schedulers
@@ -17,19 +23,86 @@ thread_local! {
 ///
 /// With 0, the default, a blocking call acquires the lock for the thread, and each asynchronous call for an owner of its
 /// own, so that the tasks of an event loop exclude each other. With a negative number, asynchronous calls acquire it for
-/// the thread too. zkcoord_mutex_options_set_owner() takes precedence.
+/// the thread too. zkcoord_mutex_options_set_owner() takes precedence; ZKCOORD_OWNER_EACH_CALL is for that function only.
+///
+/// A number greater than 0 also identifies the task in zkcoord_work_start() and zkcoord_turn_start(), on whichever thread
+/// it continues. If another task then finds that the lock is lost, the lock does not pass on while the function runs and
+/// the session lives. If another task closes the client, it waits for the function.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_set_thread_owner(owner: i64) -> i64 {
     THREAD_OWNER.replace(owner)
 }
 
-/// Returns the owner for the current call with a lock whose options name this one; 0 is none.
-pub(crate) fn owner_or(named: u64) -> u64 {
-    match (named, u64::try_from(THREAD_OWNER.get())) {
-        (0, Ok(0)) if STARTS_OPERATION.get() => unique_owner(),
-        (0, Ok(0) | Err(_)) => thread_owner(),
-        (0, Ok(task)) => task,
-        (named, _) => named,
+/// The owner that the options of a lock choose.
+#[derive(Clone, Copy, Default)]
+pub(crate) enum Owner {
+    /// zkcoord_set_thread_owner() decides.
+    #[default]
+    Caller,
+    EachCall,
+    Named(u64),
+}
+
+impl Owner {
+    pub(crate) fn from_c(owner: i64) -> Result<Owner, Error> {
+        /// `ZKCOORD_OWNER_EACH_CALL` of preamble.h. It is not -1, which means the opposite to zkcoord_set_thread_owner().
+        const EACH_CALL: i64 = -2;
+        match owner {
+            0 => Ok(Owner::Caller),
+            EACH_CALL => Ok(Owner::EachCall),
+            _ => number("owner", owner).map(Owner::Named),
+        }
+    }
+
+    /// Returns the owner's id for the current call.
+    pub(crate) fn id(self) -> u64 {
+        match self {
+            Owner::Named(id) => id,
+            Owner::EachCall => unique_owner(),
+            Owner::Caller if THREAD_OWNER.get() == 0 && STARTS_OPERATION.get() => unique_owner(),
+            Owner::Caller => current_task().unwrap_or_else(thread_owner),
+        }
+    }
+}
+
+/// Returns the task that the program has named for this thread.
+fn current_task() -> Option<u64> {
+    u64::try_from(THREAD_OWNER.get()).ok().filter(|task| *task > 0)
+}
+
+/// Runs `body` as a part of the functions that the current task has started.
+pub(crate) fn as_current_task<T>(body: impl FnOnce() -> T) -> T {
+    match current_task() {
+        Some(task) => within([task], body),
+        None => body(),
+    }
+}
+
+/// Starts a close. A caller without a name is the scheduler itself, so it does not wait for the tasks of its own thread, which
+/// cannot run meanwhile.
+pub(crate) fn as_closer<T>(close: impl FnOnce() -> T) -> T {
+    if current_task().is_some() {
+        return close();
+    }
+    // Use `try_with`, because an exit handler may run after the thread-local storage is destroyed.
+    let starters = STARTERS.try_with(|starters| starters.borrow().clone()).unwrap_or_default();
+    within(starters.iter().filter_map(Weak::upgrade).map(|task| *task), close)
+}
+
+/// The named task that has started the function of a piece of work or a turn.
+#[derive(Default)]
+pub(crate) struct Starter(OnceLock<Arc<u64>>);
+
+impl Starter {
+    /// Records that the caller starts the function, and returns the caller's id.
+    pub(crate) fn record(&self) -> u64 {
+        let Some(task) = current_task() else { return thread_owner() };
+        let _destroyed = STARTERS.try_with(|starters| {
+            let mut starters = starters.borrow_mut();
+            starters.retain(|task| task.strong_count() > 0);
+            starters.push(Arc::downgrade(self.0.get_or_init(|| Arc::new(task))));
+        });
+        task
     }
 }
 

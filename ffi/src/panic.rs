@@ -6,6 +6,8 @@ use std::thread;
 
 use zkcoord_core::{Error, ErrorCode};
 
+use crate::owner::as_current_task;
+
 /// Runs the body of an exported function that cannot fail. Returns `fallback` if it panics.
 pub(crate) fn run_infallible<T>(fallback: T, body: impl FnOnce() -> T) -> T {
     uninterrupted(body).unwrap_or(fallback)
@@ -14,7 +16,7 @@ pub(crate) fn run_infallible<T>(fallback: T, body: impl FnOnce() -> T) -> T {
 /// Runs the body of an exported function, and catches its panic. If another thread cancels this one meanwhile, it ends after the body.
 pub(crate) fn uninterrupted<T>(body: impl FnOnce() -> T) -> thread::Result<T> {
     let _not_cancelled = cancellation::Disabled::new();
-    catch_unwind(AssertUnwindSafe(body))
+    catch_unwind(AssertUnwindSafe(|| as_current_task(body)))
 }
 
 /// `pthread_cancel()` unwinds a thread as soon as it waits for the system. Rust code ends the process if that happens in it.

@@ -3,12 +3,13 @@
 use std::ffi::{CStr, c_char, c_void};
 use std::sync::Arc;
 
-use zkcoord_core::{Error, Guard, OnError, RunLoop, Verdict, Work, WorkOutcome, thread_owner};
+use zkcoord_core::{Error, Guard, OnError, RunLoop, Verdict, Work, WorkOutcome};
 
 use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::into_c::{IntoC, Zeroable};
 use crate::locks::guard::zkcoord_guard;
+use crate::owner::Starter;
 use crate::panic::run_infallible;
 use crate::pointer::{free, given, handle};
 use crate::status::zkcoord_status;
@@ -23,6 +24,7 @@ pub struct zkcoord_run_loop(pub(crate) RunLoop);
 pub struct zkcoord_work {
     work: Work,
     guard: Arc<Guard>,
+    starter: Starter,
 }
 
 /// How a function ended.
@@ -104,20 +106,21 @@ pub extern "C" fn zkcoord_work_shard(work: Option<&zkcoord_work>) -> i64 {
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_work_guard(work: Option<&zkcoord_work>) -> *mut zkcoord_guard {
     run_infallible(std::ptr::null_mut(), || match work {
-        Some(zkcoord_work { work, guard }) => handle(zkcoord_guard::of_work(work.shard(), guard.clone())),
+        Some(zkcoord_work { work, guard, .. }) => handle(zkcoord_guard::of_work(work.shard(), guard.clone())),
         None => std::ptr::null_mut(),
     })
 }
 
 /// Announces that the function is about to run on the calling thread. If another thread closes the client or exits the
-/// process, it waits for zkcoord_work_complete(), for the grace period at most.
+/// process, it waits for zkcoord_work_complete(), for the grace period at most. Where tasks share threads, name them with
+/// zkcoord_set_thread_owner().
 ///
 /// Returns false if the function must not be called, because the lock is lost or the loop is ending; the work is then
 /// complete. Also returns false for NULL and in a child of fork().
 #[must_use]
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_work_start(work: Option<&zkcoord_work>) -> bool {
-    run_infallible(false, || work.is_some_and(|work| work.work.start(thread_owner())))
+    run_infallible(false, || work.is_some_and(|work| work.work.start(work.starter.record())))
 }
 
 exported! {
@@ -169,6 +172,8 @@ impl IntoC for Option<(Work, Guard)> {
     type C = *mut zkcoord_work;
 
     fn into_c(self) -> *mut zkcoord_work {
-        self.map_or(std::ptr::null_mut(), |(work, guard)| handle(zkcoord_work { work, guard: guard.into() }))
+        self.map_or(std::ptr::null_mut(), |(work, guard)| {
+            handle(zkcoord_work { work, guard: guard.into(), starter: Starter::default() })
+        })
     }
 }

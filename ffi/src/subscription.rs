@@ -1,4 +1,4 @@
-//! Callbacks that are called repeatedly.
+//! Callbacks that can be ended and waited for.
 
 use std::ffi::c_void;
 use std::sync::{Arc, Mutex};
@@ -6,15 +6,14 @@ use std::sync::{Arc, Mutex};
 use zkcoord_core::{Error, Subscription};
 
 use crate::boundary::run;
-use crate::callback::UserData;
+use crate::callback::{Function, UserData};
 use crate::error::zkcoord_error;
 use crate::op::zkcoord_destroy_fn;
 use crate::pointer::{free, given, handle};
 use crate::status::zkcoord_status;
 use crate::time::timeout;
 
-/// The registration of a callback that is called repeatedly, until the subscription is freed or there is nothing more
-/// to report.
+/// The registration of a callback, until the subscription is freed or there is nothing more to report.
 pub struct zkcoord_subscription {
     calls: Subscription,
 }
@@ -40,7 +39,7 @@ pub extern "C" fn zkcoord_subscription_free(subscription: Option<Box<zkcoord_sub
     free(subscription);
 }
 
-/// The user data of a callback that is called repeatedly.
+/// The user data of a callback that has a subscription.
 pub(crate) struct Listener {
     user_data: UserData,
     /// Locked until the caller has the subscription.
@@ -53,9 +52,15 @@ impl Listener {
         drop(self.registering.lock());
         self.user_data.pointer()
     }
+
+    /// Calls `function` once the registration is over, and destroys the user data.
+    pub(crate) fn call(self, function: Function) {
+        drop(self.registering.lock());
+        self.user_data.call(function);
+    }
 }
 
-/// Runs the body of an exported function that registers a callback for repeated calls.
+/// Runs the body of an exported function that registers a callback with a subscription.
 pub(crate) fn subscribe<F>(
     function: Option<F>,
     user_data: *mut c_void,

@@ -1,8 +1,8 @@
 //! Deleting what counts no more.
 
-use std::ffi::{c_char, c_void};
+use std::ffi::{CString, c_char, c_void};
 
-use zkcoord_core::{SweepOptions, SweepReport};
+use zkcoord_core::{Subscription, SweepOptions, SweepReport};
 
 use crate::callback::UserData;
 use crate::client::zkcoord_client;
@@ -12,6 +12,7 @@ use crate::into_c::IntoC;
 use crate::op::zkcoord_destroy_fn;
 use crate::pointer::{free, given, handle};
 use crate::status::zkcoord_status;
+use crate::subscription::{subscribe, zkcoord_subscription};
 use crate::text::{owned, text};
 use crate::time::{duration, timed};
 
@@ -20,7 +21,7 @@ use crate::time::{duration, timed};
 pub struct zkcoord_sweep_report(SweepReport);
 
 /// Options for zkcoord_client_sweep(). Must not be set by two threads at the same time, nor while they are in use.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct zkcoord_sweep_options(SweepOptions);
 
 /// Called when zkcoord_client_sweep_async() has completed. The callee owns the report, which is NULL after a failure.
@@ -133,6 +134,57 @@ exported! {
             unsafe { function(owned(path).as_ptr(), user_data.pointer()) };
         });
     }
+}
+
+/// Like zkcoord_sweep_options_set_on_progress(), but returns a new subscription; see "Callbacks" above.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn zkcoord_sweep_options_subscribe_progress(
+    options: Option<&mut zkcoord_sweep_options>,
+    r#fn: zkcoord_sweep_progress_fn,
+    user_data: *mut c_void,
+    destroy: zkcoord_destroy_fn,
+    subscription: *mut *mut zkcoord_subscription,
+    err: *mut *mut zkcoord_error,
+) -> zkcoord_status {
+    subscribe(r#fn, user_data, destroy, subscription, err, |function, listener| {
+        let options = given("options", options)?;
+        let (subscription, callback) = Subscription::wrap(move |report| {
+            // SAFETY: the caller passed both, to be called like this on the callback thread.
+            unsafe { function(&zkcoord_sweep_report(report), listener.user_data()) };
+        });
+        options.0 = std::mem::take(&mut options.0).on_progress(callback);
+        Ok(subscription)
+    })
+}
+
+/// Like zkcoord_sweep_options_set_on_path(), but returns a new subscription; see "Callbacks" above.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn zkcoord_sweep_options_subscribe_path(
+    options: Option<&mut zkcoord_sweep_options>,
+    r#fn: zkcoord_sweep_path_fn,
+    user_data: *mut c_void,
+    destroy: zkcoord_destroy_fn,
+    subscription: *mut *mut zkcoord_subscription,
+    err: *mut *mut zkcoord_error,
+) -> zkcoord_status {
+    subscribe(r#fn, user_data, destroy, subscription, err, |function, listener| {
+        let options = given("options", options)?;
+        let (subscription, callback) = Subscription::wrap(move |path: CString| {
+            // SAFETY: the caller passed both, to be called like this on the callback thread.
+            unsafe { function(path.as_ptr(), listener.user_data()) };
+        });
+        options.0 = std::mem::take(&mut options.0).on_path(move |path| callback(owned(path)));
+        Ok(subscription)
+    })
+}
+
+/// Returns a new copy of the options, or NULL for NULL; free it with zkcoord_sweep_options_free().
+/// The copy shares their callbacks.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_sweep_options_clone(
+    options: Option<&zkcoord_sweep_options>,
+) -> *mut zkcoord_sweep_options {
+    options.cloned().map_or(std::ptr::null_mut(), handle)
 }
 
 /// Takes ownership of the options and frees them. NULL is allowed. Calls that were started with them are not affected.

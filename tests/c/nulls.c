@@ -32,6 +32,19 @@ static void on_queued(int64_t position, void *user_data) {
     abort();
 }
 
+static void a_copy_of_null_is_null(void) {
+    CHECK(zkcoord_acquire_options_clone(NULL) == NULL);
+    CHECK(zkcoord_counter_options_clone(NULL) == NULL);
+    CHECK(zkcoord_miss_guard_options_clone(NULL) == NULL);
+    CHECK(zkcoord_mutex_options_clone(NULL) == NULL);
+    CHECK(zkcoord_once_options_clone(NULL) == NULL);
+    CHECK(zkcoord_options_clone(NULL) == NULL);
+    CHECK(zkcoord_rate_limiter_options_clone(NULL) == NULL);
+    CHECK(zkcoord_striped_counter_options_clone(NULL) == NULL);
+    CHECK(zkcoord_sweep_options_clone(NULL) == NULL);
+    CHECK(zkcoord_window_counter_options_clone(NULL) == NULL);
+}
+
 static void null_for_a_client(void) {
     zkcoord_client *out = NULL;
     REFUSED("hosts", zkcoord_client_connect, NULL, NULL, &out);
@@ -681,6 +694,7 @@ int main(void) {
     RUN(null_for_a_job);
     RUN(null_for_an_election);
     RUN(null_for_an_error);
+    RUN(a_copy_of_null_is_null);
     RUN(failures_clear_the_results);
     zkcoord_counter_watch_free(watch);
     zkcoord_multi_mutex_free(multi);

@@ -1,11 +1,7 @@
 /* Logins by DIGEST-MD5 and Kerberos, at servers that demand them. This program starts its servers with a test kit of its own. */
+#include "kit.h"
 #include "support.h"
 #include "valgrind_locks.h"
-
-enum { TEXT = 256 };
-
-static FILE *calls, *answers;
-static char answer[1024];
 
 /* A server behind a proxy. */
 typedef struct {
@@ -13,42 +9,6 @@ typedef struct {
 } server;
 
 static server digest_server, kerberos_server;
-
-static pid_t start_kit(void) {
-    int in[2], out[2];
-    const char *program = getenv("ZKCOORD_TESTKIT");
-    if (program == NULL || pipe(in) != 0 || pipe(out) != 0) exit(2);
-    pid_t kit = fork();
-    if (kit == 0) {
-        dup2(in[0], STDIN_FILENO);
-        dup2(out[1], STDOUT_FILENO);
-        close(in[1]);
-        execl(program, program, (char *)NULL);
-        _exit(2);
-    }
-    close(in[0]);
-    close(out[1]);
-    calls = fdopen(in[1], "w");
-    answers = fdopen(out[0], "r");
-    return kit;
-}
-
-/* Makes a call of the kit with one text as its argument, and with `more` members of JSON. */
-static void call(const char *name, const char *argument, const char *value, const char *more) {
-    fprintf(calls, "{\"call\":\"%s\",\"%s\":\"%s\"%s}\n", name, argument, value, more);
-    fflush(calls);
-    if (fgets(answer, sizeof answer, answers) && strstr(answer, "\"ok\":")) return;
-    fprintf(stderr, "%s: %s\n", name, answer);
-    exit(2);
-}
-
-/* Copies a text of the latest answer. */
-static void read_member(const char *name, char text[TEXT]) {
-    char start[64];
-    int length = snprintf(start, sizeof start, "\"%s\":\"", name);
-    const char *found = strstr(answer, start);
-    if (found == NULL || sscanf(found + length, "%255[^\"]", text) != 1) exit(2);
-}
 
 static void start_server(const char *mechanism, server *started) {
     char upstream[TEXT];
@@ -171,8 +131,6 @@ int main(void) {
     RUN(a_lock_is_held_through_a_cut_and_only_the_creator_has_access);
     RUN(a_wrong_password_or_key_is_refused);
     RUN(a_paused_kdc_costs_no_lock);
-    fclose(calls);
-    waitpid(kit, NULL, 0);
-    fclose(answers);
+    stop_kit(kit);
     return finish();
 }

@@ -10,7 +10,7 @@ use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::into_c::IntoC;
 use crate::op::zkcoord_done_fn;
-use crate::owner::owner_or;
+use crate::owner::Owner;
 use crate::pointer::{free, given, handle};
 use crate::text::{slice, text};
 use crate::time::timed;
@@ -86,7 +86,7 @@ exported! {
         let guard = &given("guard", guard)?.0;
         // SAFETY: borrowed for the call.
         let key = unsafe { slice("key", key, key_len) }?;
-        timed(guard.clone().loaded_by([owner_or(0)]).begin(key), timeout_ms)
+        timed(guard.clone().loaded_by([Owner::Caller.id()]).begin(key), timeout_ms)
     }
     /// `done` receives the new turn, or NULL with ZKCOORD_STATUS_OK if the key is absent.
     async fn zkcoord_miss_guard_begin_async(done: zkcoord_load_turn_fn);
@@ -105,7 +105,7 @@ exported! {
         let guard = &given("guard", guard)?.0;
         // SAFETY: borrowed for the call.
         let key = unsafe { slice("key", key, key_len) }?;
-        timed(guard.clone().loaded_by([owner_or(0)]).begin_shared(key), timeout_ms)
+        timed(guard.clone().loaded_by([Owner::Caller.id()]).begin_shared(key), timeout_ms)
     }
     /// `done` receives the new turn, or NULL with ZKCOORD_STATUS_OK if the key is absent.
     async fn zkcoord_miss_guard_begin_shared_async(done: zkcoord_load_turn_fn);

@@ -13,7 +13,7 @@ use crate::time::duration;
 
 /// Options for zkcoord_miss_guard_new_with_options(). All clients that share a path should use the same values. Must
 /// not be set by two threads at the same time, nor while they are in use.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct zkcoord_miss_guard_options {
     threshold: Option<u32>,
     window: Option<Duration>,
@@ -105,6 +105,14 @@ exported! {
         // SAFETY: borrowed for the call.
         options.name = Some(unsafe { text("name", name) }?.to_owned());
     }
+}
+
+/// Returns a new copy of the options, or NULL for NULL; free it with zkcoord_miss_guard_options_free().
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_miss_guard_options_clone(
+    options: Option<&zkcoord_miss_guard_options>,
+) -> *mut zkcoord_miss_guard_options {
+    options.cloned().map_or(std::ptr::null_mut(), handle)
 }
 
 /// Takes ownership of the options and frees them. NULL is allowed. Miss guards that were created with them are not

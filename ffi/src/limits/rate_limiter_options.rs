@@ -11,7 +11,7 @@ use crate::text::text;
 
 /// Options for zkcoord_rate_limiter_new_with_options(). Must not be set by two threads at the same time, nor while they
 /// are in use.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct zkcoord_rate_limiter_options {
     burst: Option<u64>,
     prefers_stored: bool,
@@ -79,6 +79,14 @@ exported! {
         // SAFETY: borrowed for the call.
         options.name = Some(unsafe { text("name", name) }?.to_owned());
     }
+}
+
+/// Returns a new copy of the options, or NULL for NULL; free it with zkcoord_rate_limiter_options_free().
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_rate_limiter_options_clone(
+    options: Option<&zkcoord_rate_limiter_options>,
+) -> *mut zkcoord_rate_limiter_options {
+    options.cloned().map_or(std::ptr::null_mut(), handle)
 }
 
 /// Takes ownership of the options and frees them. NULL is allowed. Rate limiters that were created with them are not

@@ -2,18 +2,21 @@
 
 use std::ffi::c_void;
 
-use zkcoord_core::{AcquireOptions, Guard, Op};
+use zkcoord_core::{AcquireOptions, Guard, Op, Subscription};
 
 use crate::callback::UserData;
+use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::number::number;
 use crate::op::zkcoord_destroy_fn;
 use crate::pointer::{free, given, handle};
+use crate::status::zkcoord_status;
+use crate::subscription::{subscribe, zkcoord_subscription};
 use crate::time::duration;
 
 /// Options for zkcoord_mutex_acquire_with_options() and its like for the other locks. They may be used for any number of
 /// calls. Must not be set by two threads at the same time, nor while they are in use.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct zkcoord_acquire_options(AcquireOptions);
 
 /// Called with a position in a queue; 1 is the next in line.
@@ -70,6 +73,36 @@ exported! {
         };
         options.0 = std::mem::take(&mut options.0).on_queued(callback);
     }
+}
+
+/// Like zkcoord_acquire_options_set_on_queued(), but returns a new subscription; see "Callbacks" above.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn zkcoord_acquire_options_subscribe_queued(
+    options: Option<&mut zkcoord_acquire_options>,
+    r#fn: zkcoord_position_fn,
+    user_data: *mut c_void,
+    destroy: zkcoord_destroy_fn,
+    subscription: *mut *mut zkcoord_subscription,
+    err: *mut *mut zkcoord_error,
+) -> zkcoord_status {
+    subscribe(r#fn, user_data, destroy, subscription, err, |function, listener| {
+        let options = given("options", options)?;
+        let (subscription, callback) = Subscription::wrap(move |position: usize| {
+            // SAFETY: the caller passed both, to be called like this on the callback thread.
+            unsafe { function(position.try_into().unwrap_or(i64::MAX), listener.user_data()) };
+        });
+        options.0 = std::mem::take(&mut options.0).on_queued(callback);
+        Ok(subscription)
+    })
+}
+
+/// Returns a new copy of the options, or NULL for NULL; free it with zkcoord_acquire_options_free().
+/// The copy shares their callbacks.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_acquire_options_clone(
+    options: Option<&zkcoord_acquire_options>,
+) -> *mut zkcoord_acquire_options {
+    options.cloned().map_or(std::ptr::null_mut(), handle)
 }
 
 /// Takes ownership of the options and frees them. NULL is allowed. Calls that were started with them are not affected.

@@ -10,10 +10,11 @@ use crate::callback::UserData;
 use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::into_c::IntoC;
-use crate::op::zkcoord_done_fn;
+use crate::op::{zkcoord_destroy_fn, zkcoord_done_fn};
 use crate::panic::run_infallible;
 use crate::pointer::{free, given, given_mut, handle};
 use crate::status::zkcoord_status;
+use crate::subscription::{subscribe, zkcoord_subscription};
 use crate::text::{owned, slice, text};
 use crate::time::{duration, milliseconds, timed};
 
@@ -145,6 +146,9 @@ exported! {
     /// Calls `fn(user_data)` once when the lock is lost: soon, if it is lost already; never, if it is released or freed
     /// first. It runs on a thread that no other callback keeps busy. May be called several times. See "Callbacks" above
     /// for `destroy`, which may be NULL.
+    ///
+    /// `fn` can still start after the guard is freed, so it must own all that it uses. Otherwise use
+    /// zkcoord_guard_subscribe_lost().
     fn zkcoord_guard_on_lost(
         guard: Option<&zkcoord_guard>,
         r#fn: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
@@ -159,6 +163,22 @@ exported! {
     }
 }
 
+/// Like zkcoord_guard_on_lost(), but returns a new subscription; see "Callbacks" above. Once that has ended, `fn` no longer
+/// counts as listening for the loss. The subscription does not keep the lock held.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn zkcoord_guard_subscribe_lost(
+    guard: Option<&zkcoord_guard>,
+    r#fn: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
+    user_data: *mut c_void,
+    destroy: zkcoord_destroy_fn,
+    subscription: *mut *mut zkcoord_subscription,
+    err: *mut *mut zkcoord_error,
+) -> zkcoord_status {
+    subscribe(r#fn, user_data, destroy, subscription, err, |function, listener| {
+        given("guard", guard)?.guard.subscribe_lost(move |_loss| listener.call(function))
+    })
+}
+
 /// Returns whether another client has asked for the release of the lock, with zkcoord_client_request_revoke() or
 /// Curator's Revoker; false for NULL and in a child of fork(). The lock stays held, and the holder decides.
 #[unsafe(no_mangle)]
@@ -170,6 +190,9 @@ exported! {
     /// Calls `fn(user_data)` once when another client asks for the release of the lock: soon, if that has happened
     /// already; never, if the lock is released, freed or lost first. May be called several times. See "Callbacks" above
     /// for `destroy`, which may be NULL.
+    ///
+    /// `fn` can still start after the guard is freed, so it must own all that it uses. Otherwise use
+    /// zkcoord_guard_subscribe_revoke().
     fn zkcoord_guard_on_revoke(
         guard: Option<&zkcoord_guard>,
         r#fn: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
@@ -182,6 +205,21 @@ exported! {
         let function = given("fn", r#fn)?;
         guard.guard.on_revoke(move || user_data.call(function))?;
     }
+}
+
+/// Like zkcoord_guard_on_revoke(), but returns a new subscription; see "Callbacks" above.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn zkcoord_guard_subscribe_revoke(
+    guard: Option<&zkcoord_guard>,
+    r#fn: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
+    user_data: *mut c_void,
+    destroy: zkcoord_destroy_fn,
+    subscription: *mut *mut zkcoord_subscription,
+    err: *mut *mut zkcoord_error,
+) -> zkcoord_status {
+    subscribe(r#fn, user_data, destroy, subscription, err, |function, listener| {
+        given("guard", guard)?.guard.subscribe_revoke(move || listener.call(function))
+    })
 }
 
 exported! {

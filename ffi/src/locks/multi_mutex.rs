@@ -9,7 +9,7 @@ use super::guard::{zkcoord_guard, zkcoord_guard_fn};
 use super::mutex_options::{labelled, zkcoord_mutex_options};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
-use crate::owner::owner_or;
+use crate::owner::Owner;
 use crate::pointer::{free, given, handle};
 use crate::stats::zkcoord_stats;
 use crate::text::{slice, text};
@@ -22,8 +22,7 @@ use crate::time::timed;
 /// order, and fences only what belongs to that path.
 pub struct zkcoord_multi_mutex {
     mutex: MultiMutex,
-    /// The owner that the options name; 0 is none.
-    owner: u64,
+    owner: Owner,
 }
 
 exported! {
@@ -125,6 +124,6 @@ pub extern "C" fn zkcoord_multi_mutex_free(mutex: Option<Box<zkcoord_multi_mutex
 impl zkcoord_multi_mutex {
     /// Returns the mutexes with the owner set for which this call acquires them, by which they detect deadlocks.
     fn for_owner(&self) -> MultiMutex {
-        self.mutex.clone().asked_by(owner_or(self.owner))
+        self.mutex.clone().asked_by(self.owner.id())
     }
 }

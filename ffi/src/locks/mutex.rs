@@ -10,7 +10,7 @@ use super::mutex_options::zkcoord_mutex_options;
 use super::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
-use crate::owner::owner_or;
+use crate::owner::Owner;
 use crate::pointer::{free, given, handle};
 use crate::stats::zkcoord_stats;
 use crate::text::text;
@@ -23,8 +23,7 @@ use crate::time::timed;
 /// The two sides of a read/write lock also have this type; see zkcoord_rw_lock for their differences.
 pub struct zkcoord_mutex {
     mutex: Mutex,
-    /// The owner that the options name; 0 is none.
-    owner: u64,
+    owner: Owner,
     /// Sets the owner on core's mutex: `asked_by` for a plain mutex, whose guards have no owner unless the options name
     /// one, or `owned_by`.
     set_owner: SetOwner,
@@ -47,7 +46,7 @@ exported! {
         // SAFETY: borrowed for the call.
         let mutex = client.0.mutex(unsafe { text("path", path) }?);
         let owner = zkcoord_mutex_options::owner(options);
-        let set_owner = if owner > 0 { Mutex::owned_by } else { Mutex::asked_by as SetOwner };
+        let set_owner = if let Owner::Named(_) = owner { Mutex::owned_by } else { Mutex::asked_by as SetOwner };
         zkcoord_mutex::new_handle(zkcoord_mutex_options::apply(options, mutex), owner, set_owner)?
     }
 }
@@ -142,7 +141,7 @@ impl zkcoord_mutex {
     /// Returns a new object for the caller. Fails if the path is invalid, or in a child of fork().
     pub(crate) fn new_handle(
         mutex: Mutex,
-        owner: u64,
+        owner: Owner,
         set_owner: SetOwner,
     ) -> Result<*mut zkcoord_mutex, Error> {
         mutex.path()?;
@@ -151,6 +150,6 @@ impl zkcoord_mutex {
 
     /// Returns the mutex with the owner set for which this call acquires it.
     fn for_owner(&self) -> Mutex {
-        (self.set_owner)(self.mutex.clone(), owner_or(self.owner))
+        (self.set_owner)(self.mutex.clone(), self.owner.id())
     }
 }

@@ -7,19 +7,19 @@ use zkcoord_core::{Error, Mutex, Scheme};
 
 use crate::exported::exported;
 use crate::number::number;
+use crate::owner::Owner;
 use crate::pointer::{free, given, handle};
 use crate::text::text;
 use crate::time::duration;
 
 /// Options for all kinds of locks, and for elections. Must not be set by two threads at the same time, nor while they
 /// are in use.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct zkcoord_mutex_options {
     scheme: Scheme,
     handoff: u32,
     linger: Duration,
-    /// 0 is none.
-    owner: u64,
+    owner: Owner,
     pub(crate) identity: Option<String>,
     pub(crate) name: Option<String>,
 }
@@ -99,9 +99,12 @@ exported! {
     /// owner, also on the same thread. If it acquires a zkcoord_mutex again, or campaigns again while it leads, that fails
     /// with ZKCOORD_STATUS_WOULD_DEADLOCK, where it would otherwise wait for itself.
     ///
-    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `owner` is negative.
+    /// With ZKCOORD_OWNER_EACH_CALL, every call is a new owner, which waits for all others. Use it where tasks share threads
+    /// and have no numbers, as goroutines do. The lock is then not reentrant.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other negative `owner`.
     fn zkcoord_mutex_options_set_owner(options: Option<&mut zkcoord_mutex_options>, owner: i64) {
-        given("options", options)?.owner = number("owner", owner)?;
+        given("options", options)?.owner = Owner::from_c(owner)?;
     }
 }
 
@@ -130,6 +133,14 @@ exported! {
     }
 }
 
+/// Returns a new copy of the options, or NULL for NULL; free it with zkcoord_mutex_options_free().
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_mutex_options_clone(
+    options: Option<&zkcoord_mutex_options>,
+) -> *mut zkcoord_mutex_options {
+    options.cloned().map_or(std::ptr::null_mut(), handle)
+}
+
 /// Takes ownership of the options and frees them. NULL is allowed. Locks that were created with them are not affected.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_mutex_options_free(options: Option<Box<zkcoord_mutex_options>>) {
@@ -156,8 +167,8 @@ impl zkcoord_mutex_options {
         Ok(scheme)
     }
 
-    /// Returns the owner, or 0 if none is named.
-    pub(crate) fn owner(options: Option<&Self>) -> u64 {
-        options.map_or(0, |options| options.owner)
+    /// Returns the owner, or the default for NULL.
+    pub(crate) fn owner(options: Option<&Self>) -> Owner {
+        options.map_or(Owner::Caller, |options| options.owner)
     }
 }

@@ -10,7 +10,7 @@ use super::mutex_options::{labelled, zkcoord_mutex_options};
 use super::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
-use crate::owner::owner_or;
+use crate::owner::Owner;
 use crate::pointer::{free, given, handle};
 use crate::stats::zkcoord_stats;
 use crate::text::text;
@@ -28,8 +28,7 @@ use crate::time::timed;
 /// like a zkcoord_mutex.
 pub struct zkcoord_reentrant_mutex {
     mutex: ReentrantMutex,
-    /// The owner that the options name; 0 is none.
-    owner: u64,
+    owner: Owner,
 }
 
 exported! {
@@ -143,6 +142,6 @@ pub extern "C" fn zkcoord_reentrant_mutex_free(mutex: Option<Box<zkcoord_reentra
 impl zkcoord_reentrant_mutex {
     /// Returns the mutex with the owner set for which this call acquires it.
     fn for_owner(&self) -> ReentrantMutex {
-        self.mutex.clone().owned_by(owner_or(self.owner))
+        self.mutex.clone().owned_by(self.owner.id())
     }
 }

@@ -8,6 +8,7 @@ use super::mutex::zkcoord_mutex;
 use super::mutex_options::{labelled, zkcoord_mutex_options};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
+use crate::owner::Owner;
 use crate::pointer::{free, given, handle};
 use crate::text::text;
 
@@ -24,8 +25,7 @@ use crate::text::text;
 ///   and zkcoord_mutex_try_acquire() returns NULL, because two threads that did this would wait for each other.
 pub struct zkcoord_rw_lock {
     lock: RwLock,
-    /// The owner that the options name; 0 is none.
-    owner: u64,
+    owner: Owner,
 }
 
 exported! {

@@ -13,7 +13,7 @@ use crate::time::duration;
 /// Options for zkcoord_once_new_with_options(): the job runs once in each period, for each time of a schedule, or for each
 /// key, and without any of them once and never again. Must not be set by two threads at the same time, nor while they are
 /// in use.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct zkcoord_once_options {
     every: Option<Duration>,
     schedule: Option<String>,
@@ -124,6 +124,14 @@ exported! {
         // SAFETY: borrowed for the call.
         options.name = Some(unsafe { text("name", name) }?.to_owned());
     }
+}
+
+/// Returns a new copy of the options, or NULL for NULL; free it with zkcoord_once_options_free().
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_once_options_clone(
+    options: Option<&zkcoord_once_options>,
+) -> *mut zkcoord_once_options {
+    options.cloned().map_or(std::ptr::null_mut(), handle)
 }
 
 /// Takes ownership of the options and frees them. NULL is allowed. Jobs that were created with them are not affected.

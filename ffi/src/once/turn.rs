@@ -4,13 +4,14 @@ use std::ffi::{CStr, CString, c_char, c_void};
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use zkcoord_core::{Error, ErrorCode, OnceRun, Op, Skip, SkipReason, callback, thread_owner};
+use zkcoord_core::{Error, ErrorCode, OnceRun, Op, Skip, SkipReason, callback};
 
 use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::into_c::IntoC;
 use crate::locks::guard::zkcoord_guard;
 use crate::op::zkcoord_done_fn;
+use crate::owner::Starter;
 use crate::panic::run_infallible;
 use crate::pointer::{free, given, handle};
 use crate::status::zkcoord_status;
@@ -25,7 +26,7 @@ use crate::time::{since_1970, timed};
 pub struct zkcoord_turn(Answer);
 
 enum Answer {
-    Run(Arc<OnceRun>),
+    Run(Arc<OnceRun>, Starter),
     NoTurn { why: &'static CStr, by: CString, since: SystemTime },
 }
 
@@ -45,7 +46,7 @@ pub type zkcoord_turn_fn = Option<
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_turn_guard(turn: Option<&zkcoord_turn>) -> *mut zkcoord_guard {
     run_infallible(std::ptr::null_mut(), || match turn {
-        Some(zkcoord_turn(Answer::Run(run))) => handle(zkcoord_guard::from(run.clone())),
+        Some(zkcoord_turn(Answer::Run(run, _))) => handle(zkcoord_guard::from(run.clone())),
         _ => std::ptr::null_mut(),
     })
 }
@@ -84,14 +85,16 @@ pub extern "C" fn zkcoord_turn_since(turn: Option<&zkcoord_turn>) -> i64 {
 exported! {
     /// Announces that the job is about to run on the calling thread. If another thread closes the client or exits the
     /// process, it waits for the end of the turn, for the grace period at most. Set `can_stop` if the job watches
-    /// its guard, which is then lost after two thirds of that time.
+    /// its guard, which is then lost after two thirds of that time. Where tasks share threads, name them with
+    /// zkcoord_set_thread_owner().
     ///
     /// Fails with ZKCOORD_STATUS_CLOSED if the session is about to close; the turn is then withdrawn. Fails with
     /// ZKCOORD_STATUS_LOCK_LOST if the turn is over, and with ZKCOORD_STATUS_INVALID_ARGUMENT if it is not the caller's turn.
     /// The job must not run after a failure.
     #[must_use]
     fn zkcoord_turn_start(turn: Option<&zkcoord_turn>, can_stop: bool) {
-        run_of(turn)?.start(thread_owner(), can_stop)?;
+        let (run, starter) = run_of(turn)?;
+        run.start(starter.record(), can_stop)?;
     }
 }
 
@@ -147,7 +150,7 @@ exported! {
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_turn_free(turn: Option<Box<zkcoord_turn>>) {
     let is_lost = |run: &OnceRun| matches!(run.guard().peek_loss(), Ok(Some(_)));
-    let was_stopped = matches!(turn.as_deref(), Some(zkcoord_turn(Answer::Run(run))) if is_lost(run));
+    let was_stopped = matches!(turn.as_deref(), Some(zkcoord_turn(Answer::Run(run, _))) if is_lost(run));
     free(turn);
     if was_stopped {
         // If the exit has stopped the job, an exception may be on its way out of the thread.
@@ -160,12 +163,12 @@ fn end(
     report: fn(&OnceRun) -> Op<()>,
     timeout_ms: i64,
 ) -> Result<Op<()>, Error> {
-    timed(report(run_of(turn)?), timeout_ms).checked()
+    timed(report(run_of(turn)?.0), timeout_ms).checked()
 }
 
-fn run_of(turn: Option<&zkcoord_turn>) -> Result<&OnceRun, Error> {
+fn run_of(turn: Option<&zkcoord_turn>) -> Result<(&OnceRun, &Starter), Error> {
     match &given("turn", turn)?.0 {
-        Answer::Run(run) => Ok(run),
+        Answer::Run(run, starter) => Ok((run, starter)),
         Answer::NoTurn { .. } => {
             Err(Error::new(ErrorCode::InvalidArgument, "turn: another client runs the job, or has run it"))
         }
@@ -177,7 +180,7 @@ impl IntoC for Result<OnceRun, Skip> {
 
     fn into_c(self) -> *mut zkcoord_turn {
         handle(zkcoord_turn(match self {
-            Ok(run) => Answer::Run(Arc::new(run)),
+            Ok(run) => Answer::Run(Arc::new(run), Starter::default()),
             Err(Skip { why, by, since, .. }) => Answer::NoTurn { why: name_of(why), by: owned(&by), since },
         }))
     }

@@ -1,0 +1,174 @@
+/* Tasks that share a thread, as goroutines and coroutines do. */
+#include "kit.h"
+#include "support.h"
+
+enum { WORKER = 1, OTHER = 2 };
+
+static char server[TEXT];
+
+/* Returns a client whose grace period outlasts the test. */
+static zkcoord_client *patient_client(void) {
+    zkcoord_options *options = zkcoord_options_new();
+    zkcoord_client *client;
+    OK(zkcoord_options_set_grace_period(options, 600000, &err));
+    OK(zkcoord_client_connect(hosts, options, &client, &err));
+    zkcoord_options_free(options);
+    return client;
+}
+
+static void each_call_waits_for_the_others(void) {
+    zkcoord_client *client = new_client();
+    zkcoord_mutex_options *options = zkcoord_mutex_options_new();
+    zkcoord_rw_lock *lock;
+    zkcoord_mutex *sides[2];
+    zkcoord_reentrant_mutex *reentrant;
+    zkcoord_election *election;
+    zkcoord_guard *first, *second;
+    OK(zkcoord_mutex_options_set_owner(options, ZKCOORD_OWNER_EACH_CALL, &err));
+    OK(zkcoord_rw_lock_new_with_options(client, "/rw", options, &lock, &err));
+    OK(zkcoord_rw_lock_read(lock, &sides[0], &err));
+    OK(zkcoord_rw_lock_write(lock, &sides[1], &err));
+    for (int side = 0; side < 2; side++) {
+        first = acquire(sides[side]);
+        EXPECT(TIMEOUT, zkcoord_mutex_acquire(sides[1], 100, &second, &err));
+        zkcoord_guard_free(first);
+        zkcoord_mutex_free(sides[side]);
+    }
+    zkcoord_set_thread_owner(WORKER); /* the options take precedence */
+    OK(zkcoord_reentrant_mutex_new_with_options(client, "/reentrant", options, &reentrant, &err));
+    OK(zkcoord_reentrant_mutex_acquire(reentrant, TIMEOUT_MS, &first, &err));
+    EXPECT(TIMEOUT, zkcoord_reentrant_mutex_acquire(reentrant, 100, &second, &err));
+    zkcoord_guard_free(first);
+    OK(zkcoord_election_new_with_options(client, "/election", options, &election, &err));
+    OK(zkcoord_election_campaign(election, TIMEOUT_MS, NULL, &first, &err));
+    EXPECT(TIMEOUT, zkcoord_election_campaign(election, 100, NULL, &second, &err));
+    zkcoord_guard_free(first);
+    zkcoord_election_free(election);
+    zkcoord_reentrant_mutex_free(reentrant);
+    zkcoord_rw_lock_free(lock);
+    zkcoord_mutex_options_free(options);
+    zkcoord_client_free(client);
+}
+
+static zkcoord_turn *start_job(zkcoord_client *client, const char *path) {
+    zkcoord_once *job;
+    zkcoord_turn *turn;
+    zkcoord_set_thread_owner(WORKER);
+    OK(zkcoord_once_new(client, path, &job, &err));
+    OK(zkcoord_once_begin(job, TIMEOUT_MS, &turn, &err));
+    OK(zkcoord_turn_start(turn, true, &err));
+    zkcoord_once_free(job);
+    return turn;
+}
+
+static void succeed_and_free(zkcoord_turn *turn, zkcoord_client *client) {
+    OK(zkcoord_turn_succeed(turn, TIMEOUT_MS, &err));
+    zkcoord_turn_free(turn);
+    zkcoord_client_free(client);
+}
+
+static void closed(zkcoord_status status, const zkcoord_error *error, void *data) {
+    (void)error, (void)data;
+    CHECK(status == ZKCOORD_STATUS_OK);
+}
+
+static void a_close_waits_for_another_task_of_its_thread(void) {
+    zkcoord_client *client = patient_client();
+    zkcoord_turn *turn = start_job(client, "/awaited");
+    zkcoord_op *closing;
+    zkcoord_set_thread_owner(OTHER);
+    OK(zkcoord_client_close_async(client, -1, closed, NULL, NULL, &closing, &err));
+    EXPECT(TIMEOUT, zkcoord_op_wait(closing, 300, &err));
+    succeed_and_free(turn, client);
+    OK(zkcoord_op_wait(closing, TIMEOUT_MS, &err));
+    zkcoord_op_free(closing);
+}
+
+static void *close_as_worker(void *client) {
+    zkcoord_set_thread_owner(WORKER);
+    OK(zkcoord_client_close(client, TIMEOUT_MS, &err));
+    return NULL;
+}
+
+static void a_task_that_has_moved_does_not_wait_for_itself(void) {
+    zkcoord_client *client = patient_client();
+    zkcoord_turn *turn = start_job(client, "/moved");
+    pthread_t thread;
+    CHECK(pthread_create(&thread, NULL, close_as_worker, client) == 0 && pthread_join(thread, NULL) == 0);
+    succeed_and_free(turn, client);
+}
+
+static void the_scheduler_does_not_wait_for_its_own_tasks(void) {
+    zkcoord_client *client = patient_client();
+    zkcoord_turn *turn = start_job(client, "/suspended");
+    zkcoord_set_thread_owner(0);
+    OK(zkcoord_client_close(client, TIMEOUT_MS, &err));
+    succeed_and_free(turn, client);
+}
+
+static void never(void *data) {
+    (void)data;
+    abort();
+}
+
+static void an_outage_frees_only_the_locks_whose_holders_know(void) {
+    zkcoord_client *client = new_client();
+    zkcoord_mutex *quiet = new_mutex(client, "/quiet"), *rival = new_mutex(client, "/leader");
+    zkcoord_guard *unwatched = acquire(quiet), *taken;
+    zkcoord_subscription *ended;
+    zkcoord_election *election;
+    zkcoord_run_loop *loop;
+    zkcoord_work *term;
+    OK(zkcoord_guard_subscribe_lost(unwatched, never, NULL, NULL, &ended, &err));
+    zkcoord_subscription_free(ended);
+    zkcoord_set_thread_owner(WORKER);
+    OK(zkcoord_election_new(client, "/leader", &election, &err));
+    OK(zkcoord_election_run_loop(election, true, &loop, &err));
+    OK(zkcoord_run_loop_next(loop, TIMEOUT_MS, &term, &err));
+    CHECK(zkcoord_work_start(term));
+    zkcoord_guard *leading = zkcoord_work_guard(term);
+
+    zkcoord_set_thread_owner(OTHER);
+    call("zookeeper.kill", "zookeeper", server, ",\"node\":0");
+    EVENTUALLY(!zkcoord_guard_is_held(leading));
+    call("zookeeper.start_node", "zookeeper", server, ",\"node\":0");
+    zkcoord_mutex *fresh = new_mutex(client, "/fresh");
+    zkcoord_guard_free(acquire(fresh)); /* the lease is renewed */
+    CHECK(zkcoord_guard_is_held(unwatched));
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(rival, 4500, &taken, &err)); /* longer than the grace period */
+
+    zkcoord_set_thread_owner(WORKER);
+    CHECK(!zkcoord_guard_is_held(leading));
+    zkcoord_guard_free(taken);
+    zkcoord_guard_free(acquire(rival));
+    zkcoord_guard_free(leading);
+    zkcoord_guard_free(unwatched);
+    zkcoord_run_loop_free(loop);
+    zkcoord_work_free(term);
+    zkcoord_election_free(election);
+    zkcoord_mutex_free(fresh);
+    zkcoord_mutex_free(rival);
+    zkcoord_mutex_free(quiet);
+    zkcoord_client_free(client);
+}
+
+/* The thread's local storage is gone by now. */
+static void shut_down_at_exit(void) {
+    for (int64_t task = 0; task <= WORKER; task++) {
+        zkcoord_set_thread_owner(task);
+        if (zkcoord_shutdown(0) == ZKCOORD_STATUS_INTERNAL) abort();
+    }
+}
+
+int main(void) {
+    pid_t kit = start_kit();
+    atexit(shut_down_at_exit);
+    start_own_server(server);
+    RUN(each_call_waits_for_the_others);
+    RUN(a_close_waits_for_another_task_of_its_thread);
+    RUN(a_task_that_has_moved_does_not_wait_for_itself);
+    RUN(the_scheduler_does_not_wait_for_its_own_tasks);
+    RUN(an_outage_frees_only_the_locks_whose_holders_know);
+    stop_kit(kit);
+    return finish();
+}
