@@ -14,7 +14,7 @@ int main() try {
     {
         auto mutex = client.mutex("/examples/report");
         auto guard = mutex.acquire(5s, zkcoord::AcquireOptions().max_waiters(10).max_hold(1min));
-        guard.on_lost([] { std::cerr << "the lock is lost\n"; });
+        auto listening = guard.subscribe_lost([] { std::cerr << "the lock is lost\n"; });
         std::cout << "held by " << mutex.inspect().contenders.at(0).identity << '\n';
 
         auto reading = client.rw_lock("/examples/catalogue").read().acquire(5s);

@@ -28,12 +28,18 @@
  *            C++20 the calls that wait for other clients also take a std::stop_token, and Guard::lost() returns one.
  * Options    Set in the call, `client.mutex(path, zkcoord::MutexOptions().handoff(10))`, or one after another on an object.
  *            A setter throws Status::invalid_argument for a value that is invalid by itself; the call that takes the
- *            options checks the rest.
+ *            options checks the rest. Options can be copied, and copies share their callbacks. Keep the result of a chain in
+ *            `auto`, not in a reference, which would outlive the temporary.
  * fork()     In the child every call on the parent's objects throws Status::forked, and destructors do not release the
  *            parent's locks.
  */
 #ifndef ZKCOORD_HPP
 #define ZKCOORD_HPP
+
+// Only GCC is stopped here. Clang accepts `throw` in a system header even without exceptions, and programs may rely on that.
+#if defined(__GNUC__) && !defined(__clang__) && !defined(__cpp_exceptions)
+#error "zkcoord.hpp reports errors as exceptions: remove -fno-exceptions, or use the C API of zkcoord.h"
+#else
 
 #include <chrono>
 #include <cstdint>
@@ -62,46 +68,54 @@
 namespace zkcoord {
 
 /** Options of Client::connect: `Options().session_timeout(4s).identity("worker 7")`. */
-class Options : public detail::Settings<Options, zkcoord_options, zkcoord_options_free> {
+class Options : public detail::Settings<Options, zkcoord_options, zkcoord_options_free, zkcoord_options_clone> {
 public:
     Options() : Settings(zkcoord_options_new()) {}
 
     /** Sets how long the servers keep the session, and its locks, while they hear nothing from the client. Default 10 s. */
-    Options &session_timeout(Timeout timeout) { return set(zkcoord_options_set_session_timeout, timeout); }
+    Options &session_timeout(Timeout timeout) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_session_timeout, timeout);
+    }
 
     /**
      * Sets how long a planned stop waits for running work: leave(), resign(), the move of a shard, close() or exit(). It never
      * extends a lease or a max_hold. From 0 to 24 h. Default: 3/8 of the session timeout.
      */
-    Options &grace_period(std::chrono::milliseconds period) { return set(zkcoord_options_set_grace_period, period); }
+    Options &grace_period(std::chrono::milliseconds period) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_grace_period, period);
+    }
 
     /** Sets how long connecting may take. Default 10 s; Timeout() waits forever. */
-    Options &connect_timeout(Timeout timeout) { return set(zkcoord_options_set_connect_timeout, timeout); }
+    Options &connect_timeout(Timeout timeout) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_connect_timeout, timeout);
+    }
 
     /**
      * Sets whether Client::connect() waits for a server. Default true. With false, calls wait for the first connection within
      * their own timeouts, or follow their on_unreachable.
      */
-    Options &wait(bool wait) { return set(zkcoord_options_set_wait, wait); }
+    Options &wait(bool wait) ZKCOORD_LIFETIMEBOUND { return set(zkcoord_options_set_wait, wait); }
 
     /**
      * Sets how many bytes the paths of the client's ephemeral nodes may have in all; a call that needs one more node throws
      * Status::quota. Default 2000000. Raise jute.maxbuffer on all servers first, and give at most 1.9 times its value.
      */
-    Options &max_ephemeral_bytes(std::size_t bytes) { return set(zkcoord_options_set_max_ephemeral_bytes, bytes); }
+    Options &max_ephemeral_bytes(std::size_t bytes) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_max_ephemeral_bytes, bytes);
+    }
 
     /** Sets the text by which others see the client in a queue. Default "host:pid". */
-    Options &identity(const std::string &identity) {
+    Options &identity(const std::string &identity) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_options_set_identity, detail::text("identity", identity));
     }
 
     /** Adds an authentication, such as ("digest", "user:password"). May be called several times. */
-    Options &auth(const std::string &scheme, const std::string &data) {
+    Options &auth(const std::string &scheme, const std::string &data) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_options_add_auth, detail::text("scheme", scheme), detail::bytes(data), data.size());
     }
 
     /** Makes the client log in by SASL's DIGEST-MD5. Client::connect() throws Status::not_authorized if that fails. */
-    Options &sasl_digest(const std::string &user, const std::string &password) {
+    Options &sasl_digest(const std::string &user, const std::string &password) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_options_set_sasl_digest, detail::text("user", user), detail::text("password", password));
     }
 
@@ -110,7 +124,8 @@ public:
      * server is service/host; the default of `host` is each server's name. Client::connect() throws Status::unsupported if the
      * library of MIT Kerberos is not installed.
      */
-    Options &sasl_kerberos(const std::string &service = "zookeeper", const std::optional<std::string> &host = {}) {
+    Options &sasl_kerberos(const std::string &service = "zookeeper", const std::optional<std::string> &host = {})
+        ZKCOORD_LIFETIMEBOUND {
         const char *name = host ? detail::text("host", *host) : nullptr;
         return set(zkcoord_options_set_sasl_kerberos, detail::text("service", service), name);
     }
@@ -121,28 +136,38 @@ public:
      * all servers, and Status::unsupported if libzkcoord was built without TLS. The files are read again for every new
      * connection.
      */
-    Options &tls(bool enabled = true) { return set(zkcoord_options_set_tls, enabled); }
+    Options &tls(bool enabled = true) ZKCOORD_LIFETIMEBOUND { return set(zkcoord_options_set_tls, enabled); }
 
     /** Sets the PEM file with the only authorities that are trusted. Default: those of the system. */
-    Options &tls_ca(const std::string &file) { return set(zkcoord_options_set_tls_ca, detail::text("file", file)); }
+    Options &tls_ca(const std::string &file) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_tls_ca, detail::text("file", file));
+    }
 
     /** Sets the PEM file with the certificate that the client presents to servers. Needs tls_key(). */
-    Options &tls_cert(const std::string &file) { return set(zkcoord_options_set_tls_cert, detail::text("file", file)); }
+    Options &tls_cert(const std::string &file) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_tls_cert, detail::text("file", file));
+    }
 
     /** Sets the PEM file with the private key of the certificate. */
-    Options &tls_key(const std::string &file) { return set(zkcoord_options_set_tls_key, detail::text("file", file)); }
+    Options &tls_key(const std::string &file) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_tls_key, detail::text("file", file));
+    }
 
     /** Sets the password of an encrypted private key. */
-    Options &tls_key_password(const std::string &password) {
+    Options &tls_key_password(const std::string &password) ZKCOORD_LIFETIMEBOUND {
         // Not by detail::text(), whose error would show the password. OpenSSL ends one at a NUL too.
         return set(zkcoord_options_set_tls_key_password, password.c_str());
     }
 
     /** Sets whether a server's certificate must be valid for the host name that was given. Default true. */
-    Options &tls_verify_hostname(bool verify) { return set(zkcoord_options_set_tls_verify_hostname, verify); }
+    Options &tls_verify_hostname(bool verify) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_tls_verify_hostname, verify);
+    }
 
     /** Sets the access to the nodes that the client creates: "open" (the default), "creator" or "read". */
-    Options &acl(const std::string &name) { return set(zkcoord_options_set_acl, detail::text("acl", name)); }
+    Options &acl(const std::string &name) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_options_set_acl, detail::text("acl", name));
+    }
 };
 
 /** The state of a client. zkcoord_state documents the values. */
@@ -162,6 +187,18 @@ enum class LogLevel {
     debug = ZKCOORD_LOG_LEVEL_DEBUG,
 };
 
+namespace detail {
+
+/** Adapts a callback for the log to the arguments of C. */
+inline auto with_c_line(std::function<void(LogLevel, const std::string &)> callback) {
+    check_not_empty("callback", callback);
+    return [callback = std::move(callback)](zkcoord_log_level severity, const char *message) {
+        callback(static_cast<LogLevel>(severity), message);
+    };
+}
+
+}  // namespace detail
+
 /**
  * Sets the callback for the log of all clients of the process: it gets every line of `level` and more severe ones. It
  * replaces the callback before; LogLevel::off or an empty function only removes that. Throws Status::unsupported if the
@@ -170,12 +207,16 @@ enum class LogLevel {
  */
 inline void set_log(LogLevel level, std::function<void(LogLevel, const std::string &)> callback) {
     if (!callback) return detail::call(zkcoord_set_log, std::int32_t(level), nullptr, nullptr, nullptr);
-    auto log = [callback = std::move(callback)](zkcoord_log_level severity, const char *message) {
-        callback(static_cast<LogLevel>(severity), message);
-    };
+    auto log = detail::with_c_line(std::move(callback));
     detail::listen<zkcoord_log_level, const char *>(std::move(log), [&](auto fn, void *user_data, auto destroy) {
         detail::call(zkcoord_set_log, std::int32_t(level), fn, user_data, destroy);
     });
+}
+
+/** Like set_log(), until the subscription is destroyed. Use it if the callback does not own the logger that it writes to. */
+inline Subscription subscribe_log(LogLevel level, std::function<void(LogLevel, const std::string &)> callback) {
+    return detail::subscribe<zkcoord_log_level, const char *>(zkcoord_subscribe_log, std::int32_t(level),
+                                                              detail::with_c_line(std::move(callback)));
 }
 
 /**
@@ -383,7 +424,11 @@ public:
      */
     SweepReport sweep(const std::string &path, const SweepOptions &options = SweepOptions(),
                       Timeout timeout = {}) const {
-        return result<SweepReport>(zkcoord_client_sweep, detail::text("path", path), options.capi(), timeout);
+        detail::tsan::release(detail::tsan::to_callbacks);
+        const auto report =
+            result<SweepReport>(zkcoord_client_sweep, detail::text("path", path), options.capi(), timeout);
+        detail::tsan::acquire(detail::tsan::from_callbacks);
+        return report;
     }
 
     /** Starts sweep(). */
@@ -412,7 +457,10 @@ public:
      *
      * First it ends every run() and waits for the functions on other threads, for the grace period at most.
      */
-    void close(Timeout timeout = {}) { call(zkcoord_client_close, timeout); }
+    void close(Timeout timeout = {}) {
+        call(zkcoord_client_close, timeout);
+        detail::tsan::acquire(detail::tsan::holders);
+    }
 
     /** Starts close(). */
     template <class Done> auto close_async(Timeout timeout, Done &&done) {
@@ -435,4 +483,5 @@ inline void shutdown(Timeout timeout = {}) {
 
 }  // namespace zkcoord
 
+#endif  // exceptions
 #endif  // ZKCOORD_HPP

@@ -20,6 +20,27 @@ check_headers() {
     count "zkcoord.hpp in C++20" stands_alone include/zkcoord.hpp "${cpp20[@]}" -x c++
 }
 
+# The standard headers come first, because only those of Windows are prepared for its macros.
+survives_the_macros_of_windows() {
+    stands_alone - "${cpp20[@]}" -Iinclude -x c++ <<END
+$(grep -rhE '^#include <\w+>' include | sort -u)
+#define min(a, b) ((a) < (b) ? (a) : (b))
+#define max(a, b) ((a) > (b) ? (a) : (b))
+#define small char
+#define interface struct
+#define near
+#define far
+#include <zkcoord.hpp>
+auto options = (zkcoord::CounterOptions().max)(max(1, min(2, 3)));
+END
+}
+
+gives_one_error_without_exceptions() {
+    local errors
+    errors=$(LC_ALL=C stands_alone include/zkcoord.hpp "${cpp17[@]}" -fno-exceptions 2>&1 | grep ' error: ')
+    [[ $errors = *"remove -fno-exceptions"* && $errors != *$'\n'* ]]
+}
+
 # Succeeds if tests/c calls every function of the library.
 all_functions_are_called() {
     local name missing=0
@@ -32,5 +53,7 @@ all_functions_are_called() {
 }
 
 check_headers
+check survives_the_macros_of_windows
+check gives_one_error_without_exceptions
 count "every function is called" all_functions_are_called
 finish headers

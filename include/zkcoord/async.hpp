@@ -19,6 +19,8 @@
  * std::future::get() would wait forever. An exception that leaves a callback is discarded. A callback is destroyed after
  * its last call.
  *
+ * A callback that uses local objects or `this` must end before they do: keep its Subscription, or call Op::wait().
+ *
  * In C++20 the calls that wait for other clients also take a std::stop_token as their first argument:
  * `mutex.acquire(token, 5s)` throws Status::cancelled if the token is asked to stop, and then holds nothing.
  */
@@ -75,16 +77,33 @@ inline constexpr use_future_t use_future{};
 
 namespace detail {
 
+/** Runs the program's code in a callback of C. */
+template <class Body> void run_callback(Body body) noexcept {
+    tsan::acquire(tsan::to_callbacks);
+    tsan::acquire(tsan::from_callbacks);
+    try {
+        body();
+    } catch (...) {  // An exception must not reach C.
+    }
+    tsan::release(tsan::from_callbacks);
+}
+
+/** Moves a function object to the heap, as the user data of a Callback. */
+template <class F> void *to_user_data(F callback) {
+    void *user_data = new F(std::move(callback));
+    tsan::release(tsan::to_callbacks);
+    return user_data;
+}
+
 /** Makes callbacks of C, with these arguments, of function objects. */
 template <class... Arguments> struct Callback {
     template <class F> static void call(Arguments... arguments, void *user_data) noexcept {
-        try {
-            (*static_cast<F *>(user_data))(arguments...);
-        } catch (...) {  // An exception must not reach C.
-        }
+        run_callback([&] { (*static_cast<F *>(user_data))(arguments...); });
     }
 
-    template <class F> static void destroy(void *user_data) noexcept { delete static_cast<F *>(user_data); }
+    template <class F> static void destroy(void *user_data) noexcept {
+        run_callback([&] { delete static_cast<F *>(user_data); });
+    }
 };
 
 /** Throws Status::invalid_argument for a std::function that holds no function. */
@@ -98,7 +117,9 @@ template <class... Results> class Completion;
 
 /** Ends the calls of a subscription and waits for the one in progress, unless this is called by it. */
 inline void end_subscription(zkcoord_subscription *subscription) {
+    tsan::release(tsan::to_callbacks);
     zkcoord_subscription_wait(subscription, -1);
+    tsan::acquire(tsan::from_callbacks);
     zkcoord_subscription_free(subscription);
 }
 
@@ -114,7 +135,10 @@ public:
     void cancel() const noexcept { zkcoord_op_cancel(capi()); }
 
     /** Waits until the callback has returned and is destroyed. Throws Status::timeout if the timeout passes first. */
-    void wait(Timeout timeout = {}) const { call(zkcoord_op_wait, timeout); }
+    void wait(Timeout timeout = {}) const {
+        call(zkcoord_op_wait, timeout);
+        detail::tsan::acquire(detail::tsan::from_callbacks);
+    }
 
 private:
     using Handle::Handle;
@@ -160,7 +184,9 @@ public:
         return [done = std::decay_t<Done>(std::forward<Done>(done)),
                 make = std::move(make)](zkcoord_status status, Results... results, const zkcoord_error *error) mutable {
             if (status != ZKCOORD_STATUS_OK) {
-                done(Outcome<Value>(Error(status, error)));
+                std::optional<Error> failure(std::in_place, status, error);
+                done(Outcome<Value>(*failure));
+                tsan::reset_unobserved(failure);
             } else if constexpr (std::is_void_v<Value>) {
                 (void)make;  // without this clang warns that it is unused
                 done(Outcome<void>(std::monostate()));
@@ -176,16 +202,17 @@ private:
             try {
                 if constexpr (std::is_void_v<Value>) {
                     outcome.get();
-                    promise.set_value();
+                    promise->set_value();
                 } else {
-                    promise.set_value(outcome.get());
+                    promise->set_value(outcome.get());
                 }
             } catch (...) {
-                promise.set_exception(std::current_exception());
+                promise->set_exception(std::current_exception());
             }
+            if (!outcome) tsan::reset_unobserved(promise);
         }
 
-        std::promise<Value> promise;
+        std::optional<std::promise<Value>> promise;
     };
 
     template <class Value, class Done, class Make, class Function, class... Arguments>
@@ -194,8 +221,8 @@ private:
         using Complete = decltype(complete);
         using AsCallback = Callback<zkcoord_status, Results..., const zkcoord_error *>;
         zkcoord_op *op = nullptr;
-        call(function, arguments..., &AsCallback::template call<Complete>,
-             static_cast<void *>(new Complete(std::move(complete))), &AsCallback::template destroy<Complete>, &op);
+        call(function, arguments..., &AsCallback::template call<Complete>, to_user_data(std::move(complete)),
+             &AsCallback::template destroy<Complete>, &op);
         return Factory::make<Op>(op);
     }
 };
@@ -214,8 +241,18 @@ auto start(Done &&done, Function function, Arguments... arguments) {
 /** Passes a callback with these parameters to C by `add(fn, user_data, destroy)`. */
 template <class... Parameters, class F, class Add> void listen(F callback, Add add) {
     using AsCallback = Callback<Parameters...>;
-    add(&AsCallback::template call<F>, static_cast<void *>(new F(std::move(callback))),
-        &AsCallback::template destroy<F>);
+    add(&AsCallback::template call<F>, to_user_data(std::move(callback)), &AsCallback::template destroy<F>);
+}
+
+/** Passes a callback with these parameters to C by `function(subject, fn, user_data, destroy, &subscription, &err)`. */
+template <class... Parameters, class Function, class Subject, class F>
+Subscription subscribe(Function function, Subject subject, F callback) {
+    check_not_empty("callback", callback);
+    zkcoord_subscription *subscription = nullptr;
+    listen<Parameters...>(std::move(callback), [&](auto fn, void *user_data, auto destroy) {
+        detail::call(function, subject, fn, user_data, destroy, &subscription);
+    });
+    return Factory::make<Subscription>(subscription);
 }
 
 /** A Handle whose functions may be asynchronous or take callbacks. */
@@ -230,11 +267,7 @@ protected:
 
     template <class... Parameters, class Function, class F>
     Subscription subscribe(Function function, F callback) const {
-        zkcoord_subscription *subscription = nullptr;
-        listen<Parameters...>(std::move(callback), [&](auto fn, void *user_data, auto destroy) {
-            this->call(function, fn, user_data, destroy, &subscription);
-        });
-        return Factory::make<Subscription>(subscription);
+        return detail::subscribe<Parameters...>(function, this->capi(), std::move(callback));
     }
 };
 

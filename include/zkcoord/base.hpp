@@ -16,10 +16,23 @@
 #include <utility>
 
 #include "../zkcoord.h"
+#include "sanitizer.hpp"
+
+/** Marks a member that returns a reference to its object, so that the compiler can warn if that outlives a temporary. */
+#if __has_cpp_attribute(clang::lifetimebound)
+#define ZKCOORD_LIFETIMEBOUND [[clang::lifetimebound]]
+#else
+#define ZKCOORD_LIFETIMEBOUND
+#endif
+
+// Export the category and the exception even under -fvisibility=hidden, because both are identified by their addresses.
+#if defined(__GNUC__) && !defined(_WIN32)
+#pragma GCC visibility push(default)
+#endif
 
 namespace zkcoord {
 
-/** The cause of an Error: `error.code() == zkcoord::Status::lock_lost`. zkcoord_status documents the values. */
+/** The cause of an Error: `error.status() == zkcoord::Status::lock_lost`. zkcoord_status documents the values. */
 enum class Status {
     timeout = ZKCOORD_STATUS_TIMEOUT,
     cancelled = ZKCOORD_STATUS_CANCELLED,
@@ -40,7 +53,10 @@ enum class Status {
     internal = ZKCOORD_STATUS_INTERNAL,
 };
 
-/** The category of this library's error codes. The same object in every file of a program. */
+/**
+ * The category of this library's error codes. A program and the shared libraries that it links share one object. A plugin, a DLL
+ * or a library with a version script may have its own; Error::status() works there too.
+ */
 inline const std::error_category &category() noexcept {
     struct Category final : std::error_category {
         const char *name() const noexcept override { return "zkcoord"; }
@@ -90,7 +106,7 @@ struct Argument {
     bool is_out_of_range;
 };
 
-/** The exception that every failing call throws. Programs decide by `code()`; `what()` is a text for people. */
+/** The exception that every failing call throws. Programs decide by `status()`; `what()` is a text for people. */
 class Error : public std::system_error {
 public:
     Error(Status status, const std::string &message) : std::system_error(status, message) {}
@@ -124,6 +140,14 @@ private:
     std::optional<std::chrono::milliseconds> retry_after_;
 };
 
+}  // namespace zkcoord
+
+#if defined(__GNUC__) && !defined(_WIN32)
+#pragma GCC visibility pop
+#endif
+
+namespace zkcoord {
+
 /**
  * The longest time that a call may take. Made from any std::chrono duration, which is rounded up to whole milliseconds; zero
  * and negative durations try once. A default Timeout waits forever.
@@ -145,7 +169,7 @@ private:
      * least 0, because a negative one would wait forever.
      */
     template <class Duration> static constexpr std::int64_t round_up(Duration duration) {
-        constexpr auto max = std::numeric_limits<std::int64_t>::max();
+        constexpr auto max = (std::numeric_limits<std::int64_t>::max)();
         if (!(duration > Duration::zero())) return 0;
         if (std::chrono::duration<double, std::milli>(duration).count() >= static_cast<double>(max)) return max;
         return std::chrono::ceil<std::chrono::duration<std::int64_t, std::milli>>(duration).count();
@@ -220,10 +244,16 @@ inline const std::uint8_t *bytes(const std::string &bytes) {
 template <class T, void (*Free)(T *)> class Handle {
 public:
     /** Returns the object, for functions of zkcoord.h. This keeps owning it. */
-    T *capi() const noexcept { return object_.get(); }
+    T *capi() const noexcept {
+        // Any call with the object may let the next holder in.
+        if constexpr (tsan::is_holder<T>) tsan::release(tsan::holders);
+        return object_.get();
+    }
 
 protected:
-    explicit Handle(T *object) noexcept : object_(object) {}
+    explicit Handle(T *object) noexcept : object_(object) {
+        if constexpr (tsan::is_holder<T>) tsan::acquire(tsan::holders);
+    }
 
     template <class Function, class... Arguments> void call(Function function, Arguments... arguments) const {
         detail::call(function, capi(), arguments...);
@@ -238,13 +268,23 @@ private:
     friend struct Factory;
 
     struct Deleter {
-        void operator()(T *object) const noexcept { Free(object); }
+        void operator()(T *object) const noexcept {
+            if constexpr (tsan::is_holder<T>) tsan::release(tsan::holders);
+            Free(object);
+        }
     };
     std::unique_ptr<T, Deleter> object_;
 };
 
-/** Options of C whose setters can be chained: `Options().this(1).that(2)`. */
-template <class Self, class T, void (*Free)(T *)> class Settings : public Handle<T, Free> {
+/** Options of C that can be copied, and whose setters can be chained: `Options().this(1).that(2)`. */
+template <class Self, class T, void (*Free)(T *), T *(*Clone)(const T *)> class Settings : public Handle<T, Free> {
+public:
+    Settings(const Settings &other) : Handle<T, Free>(Clone(other.capi())) {}
+    Settings(Settings &&) noexcept = default;
+    Settings &operator=(const Settings &other) { return *this = Settings(other); }
+    Settings &operator=(Settings &&) noexcept = default;
+    ~Settings() = default;
+
 protected:
     using Handle<T, Free>::Handle;
 

@@ -29,43 +29,59 @@ enum class CounterFormat {
     text,
 };
 
+// windows.h defines these two names as macros.
+#pragma push_macro("min")
+#pragma push_macro("max")
+#undef min
+#undef max
+
 /** Options of Client::counter(): `CounterOptions().min(0).max(10)`. A CounterFormat converts to them. */
-class CounterOptions : public detail::Settings<CounterOptions, zkcoord_counter_options, zkcoord_counter_options_free> {
+class CounterOptions : public detail::Settings<CounterOptions, zkcoord_counter_options, zkcoord_counter_options_free,
+                                               zkcoord_counter_options_clone> {
 public:
     CounterOptions() : Settings(zkcoord_counter_options_new()) {}
     CounterOptions(CounterFormat format) : CounterOptions() { this->format(format); }
 
     /** Sets the format of the value in the node. Default CounterFormat::i64. */
-    CounterOptions &format(CounterFormat format) {
+    CounterOptions &format(CounterFormat format) ZKCOORD_LIFETIMEBOUND {
         const auto *name = format == CounterFormat::i64 ? "i64" : format == CounterFormat::i32 ? "i32" : "text";
         return set(zkcoord_counter_options_set_format, name);
     }
 
     /** Sets the value of a node that is missing or empty (`default` is a keyword). Default 0. */
-    CounterOptions &default_value(std::int64_t value) { return set(zkcoord_counter_options_set_default, value); }
+    CounterOptions &default_value(std::int64_t value) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_counter_options_set_default, value);
+    }
 
     /** Sets the least value: a change below it throws Status::overflow and changes nothing. Default: that of the format. */
-    CounterOptions &min(std::int64_t value) { return set(zkcoord_counter_options_set_min, value); }
+    CounterOptions &min(std::int64_t value) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_counter_options_set_min, value);
+    }
 
     /**
      * Sets the greatest value: a change above it throws Status::overflow and changes nothing. Default: that of the format.
      */
-    CounterOptions &max(std::int64_t value) { return set(zkcoord_counter_options_set_max, value); }
+    CounterOptions &max(std::int64_t value) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_counter_options_set_max, value);
+    }
 
     /**
      * Sets whether a change whose reply is lost is resolved, for which the client creates a persistent child of the
      * counter's node. Default true. False is for nodes whose ACL forbids children: such a change then throws
      * Status::indeterminate, unless the node itself proves that it was not applied.
      */
-    CounterOptions &exactly_once(bool exactly_once) {
+    CounterOptions &exactly_once(bool exactly_once) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_counter_options_set_exactly_once, exactly_once);
     }
 
     /** Sets the label in metrics. */
-    CounterOptions &name(const std::string &name) {
+    CounterOptions &name(const std::string &name) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_counter_options_set_name, detail::text("name", name));
     }
 };
+
+#pragma pop_macro("max")
+#pragma pop_macro("min")
 
 /** A counter's value with the version of its node. */
 struct Versioned {
@@ -363,7 +379,8 @@ namespace detail {
 
 /** Options of Client::striped_counter(), which takes them as arguments. */
 class StripedCounterOptions
-    : public Settings<StripedCounterOptions, zkcoord_striped_counter_options, zkcoord_striped_counter_options_free> {
+    : public Settings<StripedCounterOptions, zkcoord_striped_counter_options, zkcoord_striped_counter_options_free,
+                      zkcoord_striped_counter_options_clone> {
 public:
     StripedCounterOptions(std::chrono::milliseconds flush_interval, const std::string &name)
         : Settings(zkcoord_striped_counter_options_new()) {
@@ -374,7 +391,8 @@ public:
 
 /** Options of Client::window_counter(), which takes them as arguments. */
 class WindowCounterOptions
-    : public Settings<WindowCounterOptions, zkcoord_window_counter_options, zkcoord_window_counter_options_free> {
+    : public Settings<WindowCounterOptions, zkcoord_window_counter_options, zkcoord_window_counter_options_free,
+                      zkcoord_window_counter_options_clone> {
 public:
     explicit WindowCounterOptions(const std::string &name) : Settings(zkcoord_window_counter_options_new()) {
         set(zkcoord_window_counter_options_set_name, text("name", name));

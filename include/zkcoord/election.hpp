@@ -78,7 +78,7 @@ public:
      * exception. It is called again when this client leads again. This also throws what campaign() throws.
      */
     template <class Lead> auto run(Lead lead) {
-        return drive(lead, false, [](const std::exception_ptr &) {});
+        return drive(detail::NoStopToken(), lead, false, [](const std::exception_ptr &) {});
     }
 
     /**
@@ -87,8 +87,21 @@ public:
      */
     template <class Lead, class OnError> auto run(Lead lead, OnError on_error) {
         detail::check_not_empty("on_error", on_error);
-        return drive(lead, true, on_error);
+        return drive(detail::NoStopToken(), lead, true, on_error);
     }
+
+#if defined(__cpp_lib_jthread)
+    /** Like run(lead). When the token is asked to stop, this call ends as after leave(); other calls go on. */
+    template <int = 0, class Lead> auto run(std::stop_token stop, Lead lead) {
+        return drive(stop, lead, false, [](const std::exception_ptr &) {});
+    }
+
+    /** Like run(lead, on_error), until the token is asked to stop. */
+    template <int = 0, class Lead, class OnError> auto run(std::stop_token stop, Lead lead, OnError on_error) {
+        detail::check_not_empty("on_error", on_error);
+        return drive(stop, lead, true, on_error);
+    }
+#endif
 
     /** Waits until this client leads. It leads for as long as the guard is held. Throws what Mutex::acquire() throws. */
     Guard campaign(Timeout timeout = {}, const AcquireOptions &options = {}) {
@@ -155,11 +168,13 @@ public:
 private:
     using AsyncHandle::AsyncHandle;
 
-    template <class Lead, class OnError> auto drive(Lead &lead, bool retry, OnError &&on_error) {
+    template <class Stop, class Lead, class OnError>
+    auto drive(const Stop &stop, Lead &lead, bool retry, OnError &&on_error) {
         using Value = typename detail::JobValue<std::invoke_result_t<Lead &, Guard &>>::Type;
         using Result = std::conditional_t<std::is_void_v<Value>, bool, std::optional<Value>>;
         detail::check_not_empty("lead", lead);
         const auto loop = result<detail::RunLoop>(zkcoord_election_run_loop, retry);
+        [[maybe_unused]] const auto leaving = loop.leave_on(stop);
         while (const auto work = loop.next()) {
             Result kept{};
             const auto call_with = [&](Guard &guard) {

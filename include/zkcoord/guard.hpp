@@ -89,6 +89,8 @@ public:
     /**
      * Calls `callback` once when the lock is lost, on a thread of zkcoord: soon, if it is lost already; never, if it is
      * released first. Throws Status::invalid_argument for an empty function. zkcoord/async.hpp says what a callback may do.
+     *
+     * The callback can still start after the guard is destroyed, so it must own all that it uses. Otherwise use subscribe_lost().
      */
     void on_lost(std::function<void()> callback) const { listen(zkcoord_guard_on_lost, std::move(callback)); }
 
@@ -97,6 +99,19 @@ public:
      * released or lost first. Otherwise as on_lost().
      */
     void on_revoke(std::function<void()> callback) const { listen(zkcoord_guard_on_revoke, std::move(callback)); }
+
+    /**
+     * Like on_lost(), until the subscription is destroyed. That waits for a call in progress, so the callback may use the objects
+     * that were declared before the subscription.
+     */
+    Subscription subscribe_lost(std::function<void()> callback) const {
+        return subscribe<>(zkcoord_guard_subscribe_lost, std::move(callback));
+    }
+
+    /** Like on_revoke(), until the subscription is destroyed; see subscribe_lost(). */
+    Subscription subscribe_revoke(std::function<void()> callback) const {
+        return subscribe<>(zkcoord_guard_subscribe_revoke, std::move(callback));
+    }
 
     /** Returns whether another client has asked for the lock. It stays held: the holder decides. Costs no round trip. */
     bool is_revoke_requested() const noexcept { return zkcoord_guard_is_revoke_requested(capi()); }

@@ -28,8 +28,8 @@ enum class OnUnreachable { raise, allow, deny };
 namespace detail {
 
 /** Options of Client::rate_limiter(), which takes them as arguments. */
-class RateLimiterOptions
-    : public Settings<RateLimiterOptions, zkcoord_rate_limiter_options, zkcoord_rate_limiter_options_free> {
+class RateLimiterOptions : public Settings<RateLimiterOptions, zkcoord_rate_limiter_options,
+                                           zkcoord_rate_limiter_options_free, zkcoord_rate_limiter_options_clone> {
 public:
     RateLimiterOptions(std::optional<std::int64_t> burst, OnUnreachable on_unreachable, const std::string &name,
                        bool prefer_stored = false)
@@ -258,33 +258,39 @@ private:
 };
 
 /** Options of Client::miss_guard(): `MissGuardOptions().threshold(3).hold(30s)`. */
-class MissGuardOptions
-    : public detail::Settings<MissGuardOptions, zkcoord_miss_guard_options, zkcoord_miss_guard_options_free> {
+class MissGuardOptions : public detail::Settings<MissGuardOptions, zkcoord_miss_guard_options,
+                                                 zkcoord_miss_guard_options_free, zkcoord_miss_guard_options_clone> {
 public:
     MissGuardOptions() : Settings(zkcoord_miss_guard_options_new()) {}
 
     /** Sets how many misses within the window make a key absent, from 1 to 1000. Default 3. */
-    MissGuardOptions &threshold(std::int64_t misses) { return set(zkcoord_miss_guard_options_set_threshold, misses); }
+    MissGuardOptions &threshold(std::int64_t misses) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_miss_guard_options_set_threshold, misses);
+    }
 
     /** Sets the time in which misses count together, from 1 ms to 24 h. Default 60 s. */
-    MissGuardOptions &window(std::chrono::milliseconds window) {
+    MissGuardOptions &window(std::chrono::milliseconds window) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_miss_guard_options_set_window, window);
     }
 
     /** Sets how long an absent key is answered without a load, from 1 ms to 24 h. Default 30 s. */
-    MissGuardOptions &hold(std::chrono::milliseconds hold) { return set(zkcoord_miss_guard_options_set_hold, hold); }
+    MissGuardOptions &hold(std::chrono::milliseconds hold) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_miss_guard_options_set_hold, hold);
+    }
 
     /**
      * Sets whether MissGuard::load() returns the value that another caller of the same client has found while it waited for the
      * key, instead of loading it again. Default true.
      */
-    MissGuardOptions &share(bool share) { return set(zkcoord_miss_guard_options_set_share, share); }
+    MissGuardOptions &share(bool share) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_miss_guard_options_set_share, share);
+    }
 
     /**
      * Sets how long a caller may load a key before others may load it too, from 1 ms to 24 h. Default 60 s. The slow load goes on,
      * and its value is returned.
      */
-    MissGuardOptions &load_timeout(std::chrono::milliseconds timeout) {
+    MissGuardOptions &load_timeout(std::chrono::milliseconds timeout) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_miss_guard_options_set_load_timeout, timeout);
     }
 
@@ -293,13 +299,13 @@ public:
      * timeout is 0. With allow, the caller loads the key when no server could be reached for a quarter of the session timeout, or
      * at its own timeout if that passes first; with deny, the key is answered absent then.
      */
-    MissGuardOptions &on_unreachable(OnUnreachable choice) {
+    MissGuardOptions &on_unreachable(OnUnreachable choice) ZKCOORD_LIFETIMEBOUND {
         const auto *name = choice == OnUnreachable::raise ? "raise" : choice == OnUnreachable::allow ? "allow" : "deny";
         return set(zkcoord_miss_guard_options_set_on_unreachable, name);
     }
 
     /** Sets the label in metrics. */
-    MissGuardOptions &name(const std::string &name) {
+    MissGuardOptions &name(const std::string &name) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_miss_guard_options_set_name, detail::text("name", name));
     }
 };
@@ -447,6 +453,7 @@ private:
     template <class Value> static Value report(LoadTurn &turn, Value value, Timeout timeout) {
         if (value) {
             const auto destroy = [](void *shared) {
+                detail::tsan::acquire(detail::tsan::holders);
                 delete static_cast<SharedValueOf<Value> *>(static_cast<SharedValue *>(shared));
             };
             SharedValue *shared = new SharedValueOf<Value>{{&type<Value>}, value};

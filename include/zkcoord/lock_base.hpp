@@ -6,6 +6,7 @@
 #define ZKCOORD_LOCK_BASE_HPP
 
 #include <chrono>
+#include <cstdio>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -51,6 +52,12 @@ public:
         if (found == guards_.end()) return false;
         guards_.erase(found);
         return true;
+    }
+
+    /** Returns whether no thread has a guard. */
+    bool empty() {
+        const std::lock_guard lock(mutex_);
+        return guards_.empty();
     }
 
 private:
@@ -202,9 +209,18 @@ public:
         return try_lock_for(until - Clock::now());
     }
 
-    /** Releases, in the background, the lock that this thread has locked last. */
+    /**
+     * Releases, in the background, the lock that this thread has locked last. If only other threads have locked it, it stays held,
+     * and the mistake is reported on stderr. It is not thrown, because destructors call this.
+     */
     void unlock() {
-        if (guards_->remove_latest()) LockBackoff::of_this_thread().lock_released();
+        if (guards_->remove_latest()) {
+            LockBackoff::of_this_thread().lock_released();
+        } else if (!guards_->empty()) {
+            std::fputs("zkcoord: unlock() was called on a thread that has not locked, so the lock stays held; "
+                       "use acquire(), whose Guard any thread may release\n",
+                       stderr);
+        }
     }
 
     /**

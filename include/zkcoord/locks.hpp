@@ -58,13 +58,14 @@ enum class Scheme {
 };
 
 /** Options of the locks: `MutexOptions().scheme(Scheme::kazoo)`. A Scheme converts to them. */
-class MutexOptions : public detail::Settings<MutexOptions, zkcoord_mutex_options, zkcoord_mutex_options_free> {
+class MutexOptions : public detail::Settings<MutexOptions, zkcoord_mutex_options, zkcoord_mutex_options_free,
+                                             zkcoord_mutex_options_clone> {
 public:
     MutexOptions() : Settings(zkcoord_mutex_options_new()) {}
     MutexOptions(Scheme scheme) : MutexOptions() { this->scheme(scheme); }
 
     /** Sets the library whose node names the lock writes. Default Scheme::curator. */
-    MutexOptions &scheme(Scheme scheme) {
+    MutexOptions &scheme(Scheme scheme) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_mutex_options_set_scheme, scheme == Scheme::kazoo ? "kazoo" : "curator");
     }
 
@@ -74,28 +75,34 @@ public:
      * share the token. For Mutex only: the functions of Client that make other locks throw Status::invalid_argument for more
      * than 0.
      */
-    MutexOptions &handoff(std::int64_t max) { return set(zkcoord_mutex_options_set_handoff, max); }
+    MutexOptions &handoff(std::int64_t max) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_mutex_options_set_handoff, max);
+    }
 
     /**
      * Sets for how long a released Mutex may stay with this client while no other client wants it, up to 24 h: the next acquire
      * then takes no request. Default 0. For Mutex only, as `handoff`. See zkcoord_mutex_options_set_linger().
      */
-    MutexOptions &linger(std::chrono::milliseconds time) { return set(zkcoord_mutex_options_set_linger, time.count()); }
+    MutexOptions &linger(std::chrono::milliseconds time) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_mutex_options_set_linger, time.count());
+    }
 
     /**
      * Sets the owner that acquires the lock, in place of the calling thread: a task, a coroutine or a request, by a number
-     * greater than 0 that is unique in the process. Owners exclude each other, also on one thread. See
-     * zkcoord_mutex_options_set_owner().
+     * greater than 0 that is unique in the process. Owners exclude each other, also on one thread. With
+     * ZKCOORD_OWNER_EACH_CALL, every call is a new owner. See zkcoord_mutex_options_set_owner().
      */
-    MutexOptions &owner(std::int64_t owner) { return set(zkcoord_mutex_options_set_owner, owner); }
+    MutexOptions &owner(std::int64_t owner) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_mutex_options_set_owner, owner);
+    }
 
     /** Sets the text in the nodes of the lock, such as an address or a reason. Default: that of Options::identity(). */
-    MutexOptions &identity(const std::string &identity) {
+    MutexOptions &identity(const std::string &identity) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_mutex_options_set_identity, detail::text("identity", identity));
     }
 
     /** Sets the label of the lock in metrics. Locks with the same name are counted together. */
-    MutexOptions &name(const std::string &name) {
+    MutexOptions &name(const std::string &name) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_mutex_options_set_name, detail::text("name", name));
     }
 };

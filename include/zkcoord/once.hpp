@@ -33,7 +33,8 @@ enum class Counted {
 };
 
 /** Options of Client::once(): `OnceOptions().every(24h)`. Without a period, schedule or key the job runs only once. */
-class OnceOptions : public detail::Settings<OnceOptions, zkcoord_once_options, zkcoord_once_options_free> {
+class OnceOptions : public detail::Settings<OnceOptions, zkcoord_once_options, zkcoord_once_options_free,
+                                            zkcoord_once_options_clone> {
 public:
     OnceOptions() : Settings(zkcoord_once_options_new()) {}
 
@@ -41,38 +42,48 @@ public:
      * Runs the job once in each period, from a millisecond to a century. Starts that vary by less than a quarter of a period
      * neither repeat a run nor leave one out. Only the clock of the ensemble's leader counts.
      */
-    OnceOptions &every(std::chrono::milliseconds period) { return set(zkcoord_once_options_set_every, period); }
+    OnceOptions &every(std::chrono::milliseconds period) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_once_options_set_every, period);
+    }
 
     /**
      * Runs the job once for each time of a cron expression, like "0 2 1 * *". It is due if it has never run, or if one of these
      * times has come since the last run began. Once::serve() runs it at these times.
      */
-    OnceOptions &schedule(const std::string &expression) {
+    OnceOptions &schedule(const std::string &expression) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_once_options_set_schedule, detail::text("schedule", expression));
     }
 
     /** Sets the time zone of the schedule, by its IANA name, like "Europe/Berlin". Default "UTC". */
-    OnceOptions &tz(const std::string &name) { return set(zkcoord_once_options_set_tz, detail::text("tz", name)); }
+    OnceOptions &tz(const std::string &name) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_once_options_set_tz, detail::text("tz", name));
+    }
 
     /** Skips a scheduled time once it is older than this, even if the job has never run or its run has failed. */
-    OnceOptions &max_delay(std::chrono::milliseconds delay) { return set(zkcoord_once_options_set_max_delay, delay); }
+    OnceOptions &max_delay(std::chrono::milliseconds delay) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_once_options_set_max_delay, delay);
+    }
 
     /**
      * Starts at most this many runs for one scheduled time, period or key, over all hosts; a crash counts too. After a failure,
      * all hosts wait for 10 s, doubling up to 6 minutes. By default there is no limit.
      */
-    OnceOptions &attempts(std::uint32_t attempts) { return set(zkcoord_once_options_set_attempts, attempts); }
+    OnceOptions &attempts(std::uint32_t attempts) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_once_options_set_attempts, attempts);
+    }
 
     /** Runs the job once for each key, such as the date or the name of a release. */
-    OnceOptions &key(const std::string &key) { return set(zkcoord_once_options_set_key, detail::text("key", key)); }
+    OnceOptions &key(const std::string &key) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_once_options_set_key, detail::text("key", key));
+    }
 
     /** Sets from when on a run counts. Default Counted::success. */
-    OnceOptions &counted(Counted from) {
+    OnceOptions &counted(Counted from) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_once_options_set_counted, from == Counted::start ? "start" : "success");
     }
 
     /** Sets the label in metrics. */
-    OnceOptions &name(const std::string &name) {
+    OnceOptions &name(const std::string &name) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_once_options_set_name, detail::text("name", name));
     }
 };
@@ -230,17 +241,7 @@ public:
      * has not finished, the run has failed, and this throws Status::invalid_argument.
      */
     template <class Job> bool run(Job job, Timeout timeout = std::chrono::milliseconds(0)) {
-        try {
-            auto turn = begin(timeout);
-            if (!turn) return false;
-            turn.start();
-            detail::run_to_end([&]() -> decltype(auto) { return job(turn.guard()); });
-            turn.succeed();
-            return true;
-        } catch (...) {
-            // An uncaught exception need not unwind, and only freeing the turn holds it back while the process exits.
-            throw;
-        }
+        return take_turn(job, [&] { return begin(timeout); });
     }
 
     /**
@@ -254,14 +255,26 @@ public:
 
     /** Like serve(job), and passes each exception to `on_error(std::exception_ptr)`. If the handler throws, so does this. */
     template <class Job, class OnError> void serve(Job job, OnError on_error) {
-        detail::check_not_empty("job", job);
-        detail::check_not_empty("on_error", on_error);
-        const auto loop = result<detail::RunLoop>(zkcoord_once_run_loop);
-        while (const auto work = loop.next()) {
-            work->run([&](Guard &guard) { detail::run_to_end([&]() -> decltype(auto) { return job(guard); }); },
-                      on_error);
-        }
+        drive(detail::NoStopToken(), job, on_error);
     }
+
+#if defined(__cpp_lib_jthread)
+    /** Like run(job, timeout). Throws Status::cancelled if the token is asked to stop before the job starts. */
+    template <int = 0, class Job>
+    bool run(std::stop_token stop, Job job, Timeout timeout = std::chrono::milliseconds(0)) {
+        return take_turn(job, [&] { return begin(stop, timeout); });
+    }
+
+    /** Like serve(job). When the token is asked to stop, this call ends as after leave(); other calls go on. */
+    template <int = 0, class Job> void serve(std::stop_token stop, Job job) {
+        drive(stop, job, detail::print_job_failure);
+    }
+
+    /** Like serve(job, on_error), until the token is asked to stop. */
+    template <int = 0, class Job, class OnError> void serve(std::stop_token stop, Job job, OnError on_error) {
+        drive(stop, job, on_error);
+    }
+#endif
 
     /** Ends serve(), even if it has not started yet. A run that is under way finishes first. Does not wait. */
     void leave() const noexcept { zkcoord_once_leave(capi()); }
@@ -333,6 +346,31 @@ public:
 
 private:
     using AsyncHandle::AsyncHandle;
+
+    template <class Job, class Ask> static bool take_turn(Job &job, Ask ask) {
+        try {
+            Turn turn = ask();
+            if (!turn) return false;
+            turn.start();
+            detail::run_to_end([&]() -> decltype(auto) { return job(turn.guard()); });
+            turn.succeed();
+            return true;
+        } catch (...) {
+            // An uncaught exception need not unwind, and only freeing the turn holds it back while the process exits.
+            throw;
+        }
+    }
+
+    template <class Stop, class Job, class OnError> void drive(const Stop &stop, Job &job, OnError &on_error) {
+        detail::check_not_empty("job", job);
+        detail::check_not_empty("on_error", on_error);
+        const auto loop = result<detail::RunLoop>(zkcoord_once_run_loop);
+        [[maybe_unused]] const auto leaving = loop.leave_on(stop);
+        while (const auto work = loop.next()) {
+            work->run([&](Guard &guard) { detail::run_to_end([&]() -> decltype(auto) { return job(guard); }); },
+                      on_error);
+        }
+    }
 };
 
 }  // namespace zkcoord

@@ -108,12 +108,28 @@ inline void end_run_loop(zkcoord_run_loop *loop) {
     zkcoord_run_loop_free(loop);
 }
 
+/**
+ * Takes the place of the std::stop_token in a call without one.
+ *
+ * The overloads that take a token start with `template <int = 0`, so that a name like `&Once::serve<Job>` still refers to one function.
+ */
+struct NoStopToken {};
+
 /** The loop of one call of `run`. */
 class RunLoop : public Handle<zkcoord_run_loop, end_run_loop> {
 public:
     std::optional<Work> next() const { return result<std::optional<Work>>(zkcoord_run_loop_next, Timeout()); }
 
     void leave() const noexcept { zkcoord_run_loop_leave(capi()); }
+
+    NoStopToken leave_on(NoStopToken none) const noexcept { return none; }
+
+#if defined(__cpp_lib_jthread)
+    /** Leaves when the token is asked to stop, for as long as the result lives. */
+    auto leave_on(const std::stop_token &stop) const {
+        return std::stop_callback(stop, [this] { leave(); });
+    }
+#endif
 
 private:
     using Handle::Handle;

@@ -100,7 +100,7 @@ public:
      * when the rest of the work has ended. It also throws what ShardWorker::next() throws.
      */
     template <class Work> void run(Work work) {
-        drive(work, false, [](std::int64_t, const std::exception_ptr &) {});
+        drive(detail::NoStopToken(), work, false, [](std::int64_t, const std::exception_ptr &) {});
     }
 
     /**
@@ -110,8 +110,23 @@ public:
     template <class Work, class OnError> void run(Work work, OnError on_error) {
         detail::check_not_empty("work", work);
         detail::check_not_empty("on_error", on_error);
-        drive(work, true, on_error);
+        drive(detail::NoStopToken(), work, true, on_error);
     }
+
+#if defined(__cpp_lib_jthread)
+    /** Like run(work). When the token is asked to stop, this call ends as after leave(); other calls go on. */
+    template <int = 0, class Work> void run(std::stop_token stop, Work work) {
+        detail::check_not_empty("work", work);
+        drive(stop, work, false, [](std::int64_t, const std::exception_ptr &) {});
+    }
+
+    /** Like run(work, on_error), until the token is asked to stop. */
+    template <int = 0, class Work, class OnError> void run(std::stop_token stop, Work work, OnError on_error) {
+        detail::check_not_empty("work", work);
+        detail::check_not_empty("on_error", on_error);
+        drive(stop, work, true, on_error);
+    }
+#endif
 
     /** Starts a worker, which joins in the background. For programs that have their own threads or tasks. */
     ShardWorker worker() const { return detail::result<ShardWorker>(zkcoord_shard_worker_new, capi()); }
@@ -130,8 +145,10 @@ public:
 private:
     using AsyncHandle::AsyncHandle;
 
-    template <class Function, class OnError> void drive(Function &function, bool retry, OnError &&on_error) {
+    template <class Stop, class Function, class OnError>
+    void drive(const Stop &stop, Function &function, bool retry, OnError &&on_error) {
         const auto loop = result<detail::RunLoop>(zkcoord_shards_run_loop, retry);
+        [[maybe_unused]] const auto leaving = loop.leave_on(stop);
         const auto work_on = [&](detail::Work work) {
             auto shard = work.shard();
             const auto call_with = [&](Guard &guard) {

@@ -65,18 +65,19 @@ template <> struct FromC<SweepReport> {
 }  // namespace detail
 
 /** Options of Client::sweep(): `client.sweep("/limits", SweepOptions().dry_run(true))`. */
-class SweepOptions : public detail::Settings<SweepOptions, zkcoord_sweep_options, zkcoord_sweep_options_free> {
+class SweepOptions : public detail::Settings<SweepOptions, zkcoord_sweep_options, zkcoord_sweep_options_free,
+                                             zkcoord_sweep_options_clone> {
 public:
     SweepOptions() : Settings(zkcoord_sweep_options_new()) {}
 
     /** Sets whether the sweep only counts what it would delete. Default: false. */
-    SweepOptions &dry_run(bool on) { return set(zkcoord_sweep_options_set_dry_run, on); }
+    SweepOptions &dry_run(bool on) ZKCOORD_LIFETIMEBOUND { return set(zkcoord_sweep_options_set_dry_run, on); }
 
     /**
      * Also deletes the keys of jobs that do not run, and whose record has not been written for `age`. The job of such a key runs
      * again if a client asks for it. Default: all keys are kept.
      */
-    SweepOptions &once_older_than(std::chrono::milliseconds age) {
+    SweepOptions &once_older_than(std::chrono::milliseconds age) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_sweep_options_set_once_older_than, age);
     }
 
@@ -84,17 +85,16 @@ public:
      * Sets whether the sweep also deletes the nodes that have no data, and no children any more, such as the directories of free
      * locks. The servers do not tell which program has created them. Default: false.
      */
-    SweepOptions &empty_directories(bool on) { return set(zkcoord_sweep_options_set_empty_directories, on); }
+    SweepOptions &empty_directories(bool on) ZKCOORD_LIFETIMEBOUND {
+        return set(zkcoord_sweep_options_set_empty_directories, on);
+    }
 
     /**
      * Sets a callback for the counts so far. It is called at most five times a second, perhaps also when the sweep has ended.
      * Throws Status::invalid_argument for an empty function. zkcoord/async.hpp says what a callback may do.
      */
-    SweepOptions &on_progress(std::function<void(const SweepReport &)> callback) {
-        detail::check_not_empty("callback", callback);
-        auto call = [callback = std::move(callback)](const zkcoord_sweep_report *report) {
-            callback(detail::FromC<SweepReport>::copy(report));
-        };
+    SweepOptions &on_progress(std::function<void(const SweepReport &)> callback) ZKCOORD_LIFETIMEBOUND {
+        auto call = with_c_report(std::move(callback));
         detail::listen<const zkcoord_sweep_report *>(std::move(call), [&](auto fn, void *user_data, auto destroy) {
             set(zkcoord_sweep_options_set_on_progress, fn, user_data, destroy);
         });
@@ -102,12 +102,32 @@ public:
     }
 
     /** Sets a callback for the path of each object that is deleted, or would be in a dry run. The sweep waits for it. */
-    SweepOptions &on_path(std::function<void(const std::string &)> callback) {
+    SweepOptions &on_path(std::function<void(const std::string &)> callback) ZKCOORD_LIFETIMEBOUND {
         detail::check_not_empty("callback", callback);
         detail::listen<const char *>(std::move(callback), [&](auto fn, void *user_data, auto destroy) {
             set(zkcoord_sweep_options_set_on_path, fn, user_data, destroy);
         });
         return *this;
+    }
+
+    /** Like on_progress(), until the subscription is destroyed. Use it if the callback does not own all that it uses. */
+    Subscription subscribe_progress(std::function<void(const SweepReport &)> callback) {
+        return detail::subscribe<const zkcoord_sweep_report *>(zkcoord_sweep_options_subscribe_progress, capi(),
+                                                               with_c_report(std::move(callback)));
+    }
+
+    /** Like on_path(), until the subscription is destroyed. A sweep that times out does not wait for its callback, but this does. */
+    Subscription subscribe_path(std::function<void(const std::string &)> callback) {
+        return detail::subscribe<const char *>(zkcoord_sweep_options_subscribe_path, capi(), std::move(callback));
+    }
+
+private:
+    static std::function<void(const zkcoord_sweep_report *)>
+    with_c_report(std::function<void(const SweepReport &)> callback) {
+        detail::check_not_empty("callback", callback);
+        return [callback = std::move(callback)](const zkcoord_sweep_report *report) {
+            callback(detail::FromC<SweepReport>::copy(report));
+        };
     }
 };
 

@@ -1,6 +1,7 @@
 # The tests of the C and C++ headers, against the debug build in LIBRARIES. .ci/suites/c.sh builds them, and gives CTest a server.
 #
-# Each file with a main function becomes the test NAME.asan, or NAME.tsan for threads.c. FULL adds NAME.plain and NAME.valgrind.
+# Each file with a main function becomes the test NAME.asan, and FULL adds NAME.plain and NAME.valgrind. threads.c becomes only
+# NAME.tsan, and wrapper_service.cpp, which needs C++20, NAME.asan and NAME.tsan.
 cmake_minimum_required(VERSION 3.21)
 project(zkcoord_tests LANGUAGES C CXX)
 enable_testing()
@@ -20,6 +21,7 @@ link_libraries(-pthread -Wl,--as-needed zkcoord)
 set(asan -fsanitize=address,undefined -fno-sanitize-recover=all)
 set(tsan -fsanitize=thread)
 set(asan_standard 20)
+set(tsan_standard 20)
 set(plain_standard 17)
 
 # The first example of zkcoord.h, for header_example.c.
@@ -42,6 +44,8 @@ function(add_program name source flavour)
   target_link_options(${program} PRIVATE ${${flavour}})
   if(source MATCHES "cpp$")
     set_target_properties(${program} PROPERTIES CXX_STANDARD ${${flavour}_standard})
+  endif()
+  if(source MATCHES "cpp$" AND TARGET other_${flavour})
     target_link_libraries(${program} other_${flavour})
     target_precompile_headers(${program} REUSE_FROM other_${flavour})
   endif()
@@ -74,11 +78,20 @@ foreach(source IN LISTS sources)
     continue()
   endif()
   add_program(${name} "${source}" asan)
-  if(FULL)
+  if(name STREQUAL "wrapper_service")
+    add_program(${name} "${source}" tsan)
+  elseif(FULL)
     add_program(${name} "${source}" plain)
-    # Valgrind is too slow for the deadlines of hostile.c, and one program in C++ is enough.
-    if(NOT name MATCHES "^hostile$|^wrapper_")
+    # Valgrind is too slow for the deadlines of hostile.c and tasks.c, and has signal masks of its own. One program in C++ is enough.
+    if(NOT name MATCHES "^(hostile|signals|tasks)$|^wrapper_")
       add_valgrind_test(${name})
     endif()
   endif()
 endforeach()
+
+add_library(hidden SHARED wrapper_hidden.cpp)
+set_target_properties(hidden PROPERTIES CXX_STANDARD 17 CXX_VISIBILITY_PRESET hidden VISIBILITY_INLINES_HIDDEN ON)
+target_link_libraries(wrapper.asan hidden)
+if(FULL)
+  target_link_libraries(wrapper.plain hidden)
+endif()

@@ -474,8 +474,54 @@ static void calls_in_a_child_are_refused() {
     CHECK(!Client::connect(hosts).mutex("/forked").try_acquire());
 }
 
+void throw_from_a_library();
+
+static void errors_compare_equal_across_shared_libraries() { CHECK(throws(Status::lock_lost, throw_from_a_library)); }
+
+static void options_are_values() {
+    auto first = zkcoord::Options().identity("first"), second = first, third = zkcoord::Options();
+    third = second.identity("second");
+    const auto identity = [](zkcoord::Options &options) {
+        auto mutex = Client::connect(hosts, options).mutex("/copied");
+        const auto guard = mutex.acquire(30s);
+        return mutex.inspect().contenders.at(0).identity;
+    };
+    CHECK(identity(first) == "first" && identity(third) == "second");
+    CHECK(identity(zkcoord::Options().identity("chained")) == "chained");
+}
+
+static void a_copy_of_options_shares_their_subscription() {
+    auto client = Client::connect(hosts);
+    auto mutex = client.mutex("/subscribed");
+    const auto guard = mutex.acquire(30s);
+    std::atomic<std::int64_t> position{0};
+    std::optional<zkcoord::AcquireOptions> options(std::in_place);
+    const auto queued = options->subscribe_queued([&](auto now) { position = now; });
+    const auto copy = *options;
+    options.reset();
+    const auto waiting = mutex.acquire_async(30s, copy, [](auto) {});
+    EVENTUALLY(position == 1);
+    waiting.cancel();
+    CHECK(throws(Status::invalid_argument, [&] { (void)guard.subscribe_revoke(nullptr); }));
+}
+
+static void an_unlock_on_another_thread_is_reported() {
+    auto mutex = Client::connect(hosts).mutex("/wrong-thread");
+    char printed[512] = "";
+    mutex.lock();
+    FILE *const before = std::exchange(stderr, fmemopen(printed, sizeof printed, "w"));
+    std::thread([&] { mutex.unlock(); }).join();
+    fclose(std::exchange(stderr, before));
+    CHECK(strstr(printed, "unlock()") && mutex.locked()->is_held());
+    mutex.unlock();
+}
+
 int main() {
     set_up("wrapper");
+    RUN(errors_compare_equal_across_shared_libraries);
+    RUN(options_are_values);
+    RUN(a_copy_of_options_shares_their_subscription);
+    RUN(an_unlock_on_another_thread_is_reported);
     RUN(a_guard_lives_for_its_scope);
     RUN(errors_are_equivalent_to_the_standards);
     RUN(arguments_are_checked);
