@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c headers libzkcoord python tooz node packages publishing releases plain languages prometheus transactions threads simulation
+suites := house rust rustdoc c headers libzkcoord runtimes python tooz node packages publishing releases plain languages prometheus transactions threads simulation
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix platforms simulate costs faults fuzz clean
@@ -38,6 +38,7 @@ rustdoc:      ## Build the reference of the crate, and test its examples
 c:            ## Test the C and C++ headers, with sanitizers
 headers:      ## Compile each header alone
 libzkcoord:   ## Test the C library as it is installed, and compare its ABI
+runtimes:     ## Run the examples for Asio and Go
 python:       ## Test the Python package
 tooz:         ## Run the tests of OpenStack's tooz with our driver, and with its own
 node:         ## Test the Node package

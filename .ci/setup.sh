@@ -3,7 +3,7 @@
 # needs no root. The Makefile runs it before everything else; it is fast when nothing is missing.
 #
 #     .ci/setup.sh            what `make test` needs
-#     .ci/setup.sh PART...    only these: tests, demo, zookeeper, nextest, abidiff, doxygen, haproxy, other-targets, prometheus;
+#     .ci/setup.sh PART...    only these: tests, demo, zookeeper, nextest, abidiff, asio, doxygen, go, haproxy, other-targets, prometheus;
 #                             after tests: check, dist, publishing, newest-python, windows, macos, free-threaded, transactions
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -113,6 +113,12 @@ install_newest_python() {
 # install_portable_tools PYTHON PIP_ARGUMENT...: installs the test tools that every platform has, in their pinned versions.
 install_portable_tools() {
     "$1" -m pip install --quiet --disable-pip-version-check -r <(grep -vE '^(maturin|gevent|eventlet)=' .ci/tools/requirements.txt) "${@:2}" >&2
+}
+
+# Go finds its library from the real path of its program, so it gets links instead of launchers.
+install_go() {
+    unpack go install --download-only --no-install-recommends golang-go
+    ln -sfr "$debian"/go/usr/lib/go-*/bin/{go,gofmt} .build/bin
 }
 
 install_cross_rust() {
@@ -238,7 +244,9 @@ for part in "${@:-tests}"; do
         ;;
     zookeeper) unpack_jars ;;
     abidiff) provide "abidiff abidw" abigail-tools ;;
+    asio) unpack asio download libasio-dev ;;
     doxygen) provide doxygen doxygen ;;
+    go) have go || install_go ;;
     haproxy) provide haproxy haproxy ;;
     other-targets)
         provide qemu-aarch64-static qemu-user-static

@@ -57,7 +57,7 @@ full_servers() {
     suites 2 prometheus tooz transactions
 }
 
-full_packages() { suites 2 packages publishing libzkcoord plain "node check"; }
+full_packages() { suites 2 packages publishing libzkcoord runtimes plain "node check"; }
 
 full_documents() {
     suites 2 lint "python check" rustdoc docs headers house

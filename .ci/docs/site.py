@@ -35,7 +35,7 @@ GROUPS = (
     ("Examples", "Python examples", r"examples/.*\.py"),
     ("Examples", "Node examples", r"examples/.*\.m[jt]s"),
     ("Examples", "Rust examples", r"examples/.*\.rs"),
-    ("Examples", "C and C++ examples", r"examples/.*\.(c|cpp)"),
+    ("Examples", "C and C++ examples", r"examples/.*\.(c|cpp|go)"),
     ("Project", "About the project", r"[A-Z]+(\.md)?"),
     ("Project", "Tests and benchmarks", r"(benches|tests|core/tests)/.*\.md"),
     ("Project", "Packages", r".*\.md"),
