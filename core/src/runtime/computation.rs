@@ -8,7 +8,7 @@ use std::{io, thread};
 
 use tokio::sync::oneshot;
 
-use super::callback;
+use super::{callback, threads};
 
 /// Runs a computation on a thread of its own, or on this one if none can be started. A panic is propagated to the caller.
 pub(crate) async fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
@@ -34,7 +34,7 @@ impl Worker {
     fn start() -> io::Result<Worker> {
         let (sender, receiver) = mpsc::channel();
         let worker = Worker(sender);
-        thread::Builder::new().name("zkcoord".into()).spawn(move || {
+        threads::spawn("zkcoord", move || {
             callback::forbid_waiting();
             if let Ok(work) = receiver.recv() {
                 work();

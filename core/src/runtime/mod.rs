@@ -96,7 +96,7 @@ impl Runtime {
         }
         let no_thread =
             |error| Error::of_system(ErrorCode::Unsupported, "cannot start a thread for the runtime", &error);
-        // Forbid waiting on tokio's blocking threads too, which run calls such as host name lookups.
+        // Forbid waiting on tokio's blocking threads too, in case a dependency starts one.
         let tokio = builder.thread_name(name).on_thread_start(callback::forbid_waiting).build();
         let made = Arc::new(Shared {
             process: Process::current(),

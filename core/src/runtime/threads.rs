@@ -10,9 +10,6 @@ pub type Body = Box<dyn FnOnce() + Send>;
 pub type Spawn<'a> = &'a dyn Fn(Body) -> io::Result<()>;
 
 /// Functions that wrap the start of each thread, and each callback.
-///
-/// A thread that one of zkcoord's threads starts in another way, such as tokio's for a name lookup, bypasses the hooks. It
-/// inherits the signal mask of its parent.
 #[derive(Debug)]
 pub struct ThreadHooks {
     /// Must pass the body, or a function that calls it, to the second argument.
