@@ -3094,7 +3094,7 @@ zkcoord_status zkcoord_once_forget_async(const zkcoord_once *once,
  * Pauses the job on all hosts, until zkcoord_once_resume(). Once this has returned, only zkcoord_once_trigger() starts a
  * run. One that is under way finishes. Blocks until the server has answered.
  *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if no job has been run or served at this path and key, with
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if no job has been run or served at this path, with
  * ZKCOORD_STATUS_BAD_DATA if another program has written its nodes, and otherwise as zkcoord_once_forget() does.
  */
 ZKCOORD_API zkcoord_status zkcoord_once_pause(const zkcoord_once *once, int64_t timeout_ms, zkcoord_error **err);

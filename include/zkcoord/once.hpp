@@ -319,7 +319,7 @@ public:
 
     /**
      * Pauses the job on all hosts, until resume(). Only trigger() then starts a run; one that is under way finishes. Throws
-     * Status::invalid_argument if no job has been run or served at this path and key.
+     * Status::invalid_argument if no job has been run or served at this path.
      */
     void pause(Timeout timeout = {}) { call(zkcoord_once_pause, timeout); }
 

@@ -104,16 +104,9 @@ impl Nodes {
     /// that consumed it is in the record.
     pub(super) async fn record(&self, is_timed: bool) -> Result<(StoredJob, Option<i64>)> {
         let read = |link: Arc<BatchedLink>| async move {
-            let paths = [self.control.as_str(), self.record.as_str()];
-            // Don't find out here whether the server has multi-reads, because an old one would close the connection.
-            let reads = async {
-                match link.has_multi_read() {
-                    true => link.get_all(&paths).await,
-                    false => Ok(join_all(paths.map(|path| link.get(path))).await),
-                }
-            };
+            let reads = join_all([&self.control, &self.record].map(|node| link.get(node.as_str())));
             let (now, found) = self.after_quorum_sync(&link, is_timed, reads).await?;
-            let [control, record] = existing(found?)?;
+            let [control, record] = existing(found)?;
             Ok((now, self.with_retries(&link, Entries { record, control, ..Entries::default() }).await?))
         };
         let (now, entries) = self.request("reading", read).await?;

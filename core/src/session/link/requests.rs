@@ -156,11 +156,6 @@ impl Link {
         Ok(join_all(paths.iter().map(|path| self.get(path))).await)
     }
 
-    /// Returns whether the server is already known to answer multi-reads.
-    pub(crate) fn has_multi_read(&self) -> bool {
-        self.multi_read.is_supported() == Some(true)
-    }
-
     /// Returns which of several nodes are missing.
     pub(crate) async fn missing(&self, paths: &[&str]) -> Result<HashSet<String>, Fault> {
         let found = join_all(request_sized_chunks(paths).map(|paths| self.get_all(paths))).await;
