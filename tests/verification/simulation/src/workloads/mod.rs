@@ -11,6 +11,7 @@ mod groups;
 mod guarded_writes;
 mod holders;
 mod job_outcomes;
+mod latch;
 mod limits;
 mod linearizability;
 mod locks;

@@ -352,6 +352,10 @@ impl Workload for Untold {
                 let turn = caller.expect("begin", caller.client.once(&path).key("ship").begin()).await;
                 check!(LostJobIsNotRecorded, !matches!(turn, Turn::Done { .. }), "{path}");
             }
+            // Shorter sessions leave no time for the servers' election.
+            if self.recipe == Recipe::Election && caller.plan.session_timeout >= 10_000 {
+                super::latch::stage(caller).await;
+            }
         })
     }
 }
