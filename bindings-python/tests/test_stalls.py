@@ -84,7 +84,8 @@ def test_a_holder_reconnects_while_it_cannot_start_a_thread(kit, sandbox):
         files = {name: server.tls[name] for name in ("ca", "cert", "key")}
         holder = sandbox.run_python(f"""
             import resource
-            client = zkcoord.connect({server.tls["hosts"]!r}, tls=zkcoord.Tls(**{files!r}), session_timeout=60, connect_timeout=60)
+            tls = zkcoord.Tls(**{files!r})
+            client = zkcoord.connect({server.tls["hosts"]!r}, tls=tls, session_timeout=60, connect_timeout=60)
             with client.mutex("/lock") as guard:
                 time.sleep(11)  # A pool would keep its idle threads for 10 s.
                 if os.getuid() == 0:
