@@ -42,11 +42,8 @@ class TurnOperations(PublicObject, Generic[_Guard]):
     def _note_end(self, kind: object, exception: object) -> bool:
         """Tells the core if a signal has stopped the block. Returns ``True`` if there is a success to report."""
         if is_shutdown(exception, self._earlier):
-            self._note_planned_stop()
+            self._native.note_planned_stop()
         return not self._is_withdrawn and is_success(kind, exception, self._earlier)
-
-    def _note_planned_stop(self) -> None:
-        self._native.note_planned_stop()
 
     def _withdraw(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.withdraw(_arguments.timeout(timeout))

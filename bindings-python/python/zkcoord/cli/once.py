@@ -199,12 +199,16 @@ def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.Locked
             with suppress(ZkcoordError):  # the reason why it cannot run is the more useful error
                 turn.withdraw()
         raise
-    if ended.on_request:
-        turn._note_planned_stop()
-    if ended.code == 0 and (ended.for_the_lock or ended.on_request):
+    code = ended.code
+    if code == 0 and (ended.for_the_lock or ended.on_request):
         out.event("interrupted", f"{given.path}: the command was told to end, so the run has failed")
-        return exit_codes.LOST
-    return ended.code
+        code = exit_codes.LOST
+    if ended.on_request:
+        # Exit as a program does that cleans up after Ctrl-C, so that the turn counts this as a planned stop.
+        stop = SystemExit(code)
+        stop.__context__ = KeyboardInterrupt()
+        raise stop
+    return code
 
 
 def _not_its_turn(given: argparse.Namespace, out: Console, turn: NoTurn) -> int:
