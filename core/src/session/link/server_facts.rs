@@ -19,6 +19,14 @@ pub(crate) struct ServerFacts {
     pub(super) deleted_paths: Arc<Mutex<DeletedPaths>>,
     pub(crate) durations: Arc<RequestDurations>,
     pub(crate) high_water: Arc<HighWater>,
+    /// Connecting needs neither TLS nor SASL, which add round trips.
+    pub(crate) has_plain_handshake: bool,
+}
+
+impl ServerFacts {
+    pub(crate) fn new(has_plain_handshake: bool) -> ServerFacts {
+        ServerFacts { has_plain_handshake, ..ServerFacts::default() }
+    }
 }
 
 /// What the server supports, as determined while connecting (`connect/support.rs`).
