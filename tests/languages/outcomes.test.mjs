@@ -23,7 +23,8 @@ const POLL_MS = 250
 
 const kit = new Kit()
 const { hosts, observer } = await kit.zookeeper({
-  properties: { maxSessionTimeout: String(SESSION_MS) },
+  // All rows run at once, each with a client of its own.
+  properties: { maxSessionTimeout: String(SESSION_MS), maxClientCnxns: '0' },
 })
 const rival = await connect(hosts, { sessionTimeout: SESSION_MS })
 after(async () => {
