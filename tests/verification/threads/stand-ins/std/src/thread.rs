@@ -11,6 +11,8 @@ use std::time::Duration;
 use crate::clock::{self, Timer};
 use crate::schedule::switch;
 
+pub use std::thread::Result;
+
 /// Blocks a thread until it is woken. A wake that comes first is kept.
 #[derive(Debug, Default)]
 pub struct Parker {
@@ -94,7 +96,10 @@ impl<T> LocalKey<T> {
         self.0.with(look)
     }
 
-    pub fn try_with<R>(&self, look: impl FnOnce(&T) -> R) -> Result<R, shuttle::thread::AccessError> {
+    pub fn try_with<R>(
+        &self,
+        look: impl FnOnce(&T) -> R,
+    ) -> std::result::Result<R, shuttle::thread::AccessError> {
         self.0.try_with(look)
     }
 }
