@@ -165,7 +165,14 @@ TABLE = [
         "sh -c '$W env PS1=\\<\\<inner\\>\\> sh -i; say next'",
         "inner, inner, next, $?=0",
         (("inner", CTRL_C), ("inner", "exit 0\n")),
-        wrappers=("lock", "elect"),
+    ),
+    Row("timeout sends SIGINT", "sh -c '$W timeout -s INT 0.2 sleep 60; say $?'", "124, $?=0"),
+    Row("timeout in a pipeline", "$W timeout -s INT 0.2 sleep 60 | (cat; say complete)", "complete, $?=0"),
+    Row("timeout after &", "sh -c '$W timeout -s INT 0.2 sleep 60 & wait $!; say $?'", "124, $?=0"),
+    Row(
+        "timeout keeps the status",
+        "sh -c '$W timeout --preserve-status -s INT 0.2 sleep 60; say $?'",
+        "130, $?=0",
     ),
     Row("SIGINT to the command", "bash -c '$W sh -c \"kill -INT \\$\\$\"; say $?'", "130, $?=0"),
     Row(
@@ -179,7 +186,6 @@ TABLE = [
         "environment",
         "env a.b=$'\\xff' $W env | grep -avE '^(ZKCOORD_|W=|INNER=|PS1=)' | sort | say $(cat -v)",
     ),
-    Row("C locale", "LC_CTYPE=C $W env > out; show ^LC_", "LC_CTYPE=C, $?=0"),
     Row("descriptors", "$W ls /proc/self/fd 7< /dev/null > out; show ."),
     Row("limits", "umask 27; ulimit -Sn 99; $W sh -c 'say $(umask) $(ulimit -n)'", "0027 99, $?=0"),
     Row("default signals", "$W cat /proc/self/status > out; show '^Sig(Blk|Ign)'"),
@@ -226,8 +232,7 @@ TABLE = [
         "working, $?=130",
         INTERRUPT,
         ours="working, next, $?=0",
-        why="As without a wrapper: psql takes the key to cancel a query. Under once, the run fails instead.",
-        wrappers=("lock", "elect"),
+        why="As without a wrapper: psql takes the key to cancel a query.",
     ),
     Row(
         "command ignores a stop",
@@ -265,6 +270,13 @@ TABLE = [
         why="The command needs its fencing token.",
     ),
     Row(
+        "C locale",
+        "LC_CTYPE=C $W env > out; show ^LC_",
+        "LC_CTYPE=C, $?=0",
+        ours="LC_CTYPE=C.UTF-8, $?=0",
+        why="Python sets it (PEP 538), and commands under cron may rely on it.",
+    ),
+    Row(
         "closed stdin",
         "$W test -e /dev/stdin <&-",
         "$?=1",
@@ -291,6 +303,7 @@ SHORT = {
     "Ctrl-C in bash",
     "Ctrl-C after &",
     "Ctrl-C, own exit code",
+    "timeout sends SIGINT",
     "environment",
     "ignored and blocked signals",
 }
@@ -358,11 +371,11 @@ def test_ctrl_c_during_the_wait_ends_the_script(
         assert (shell.messages(), waiters()) == ("working, $?=130", 0)
 
 
-def test_a_job_that_exits_with_0_after_ctrl_c_is_not_done(
+def test_a_job_that_exits_with_0_after_ctrl_c_is_done(
     sandbox: Sandbox, client: Client, tmp_path: Path
 ) -> None:
     messages(sandbox, tmp_path, "once", Row("", "$W traps 0", keys=INTERRUPT))
-    assert client.once("/outer", key="k").status().last_success is None
+    assert client.once("/outer", key="k").status().last_success is not None
 
 
 def test_a_program_at_a_terminal_gets_130_for_its_own_sigint(sandbox: Sandbox, tmp_path: Path) -> None:

@@ -6,8 +6,6 @@ import argparse
 import os
 import sys
 import time
-from contextlib import suppress
-from pathlib import Path
 
 from zkcoord.cli import options, program
 from zkcoord.cli.console import Console
@@ -57,19 +55,6 @@ def time_left(client: Client, deadline: float | None) -> float | None:
     return max(0.0, deadline - time.monotonic()) or client.session_timeout / 4
 
 
-def _inherited_environment() -> dict[str, str]:
-    """Returns the environment without the ``LC_CTYPE`` that Python sets for itself in the C locale (PEP 538)."""
-    environment = dict(os.environ)
-    if environment.get("LC_CTYPE") in ("C.UTF-8", "C.utf8", "UTF-8"):
-        with suppress(OSError):  # only Linux shows the original
-            original = os.fsdecode(Path("/proc/self/environ").read_bytes()).split("\0")
-            del environment["LC_CTYPE"]
-            for name, _, value in (each.partition("=") for each in original):
-                if name == "LC_CTYPE":
-                    environment[name] = value
-    return environment
-
-
 class LockedCommand:
     """The command, and the client whose locks it runs under."""
 
@@ -90,7 +75,7 @@ class LockedCommand:
         if self._given.verbose or self._out.json:
             text = f"acquired {path}, token {guard.token}"
             self._out.event("acquired", text, token=guard.token, node=guard.node)
-        environment = {**_inherited_environment(), "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
+        environment = {**os.environ, "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
         if guard.due is not None:
             environment["ZKCOORD_DUE"] = guard.due.isoformat().replace("+00:00", "Z")
         # The command may print its environment, or pass it on. The name of a file or a principal is no secret.

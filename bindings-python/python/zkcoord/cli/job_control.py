@@ -21,7 +21,7 @@ from contextlib import suppress
 
 from zkcoord.cli import keyboard
 from zkcoord.cli.process_group import JOB_CONTROL_STOPS, ProcessGroup
-from zkcoord.cli.signal_monitor import SignalMonitor
+from zkcoord.cli.signal_monitor import FROM_PROCESS, SignalMonitor
 from zkcoord.cli.terminal import Terminal
 from zkcoord.cli.wakeups import Wakeups
 
@@ -45,6 +45,7 @@ class JobControl:
         self._monitor = None if terminal.foreground() is None else SignalMonitor(_KEYS | _TERMINAL_ACCESS)
         self._prefers_command = True
         self._forwarded: set[int] = set()
+        self._sent_by_processes: set[int] = set()
         # The stop signals that we and the monitor have received since the job last continued.
         self._own_stop: int | None = None
         self._reported_stop: int | None = None
@@ -138,6 +139,10 @@ class JobControl:
         # The monitor ends with the command, or else the group would never be gone.
         numbers = self._monitor.read() if group.code is None else self._monitor.stop()
         self._reported_stop = min(numbers & _TERMINAL_ACCESS, default=self._reported_stop)
+        self._sent_by_processes |= {key for key in _KEYS if key + FROM_PROCESS in numbers}
+        # A process's signal counts as a key only if the command dies of it, which is how a nested zkcoord relays one.
+        # `timeout -s INT` signals its group too, but survives.
+        numbers |= {key for key in self._sent_by_processes if group.code == -key}
         if (keys := (numbers & _KEYS) - self._forwarded) and self._terminal.foreground() == group.id:
             for key in keys:
                 if _is_ignored(key):

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from contextlib import closing, suppress
 
 from zkcoord.cli import exit_codes
-from zkcoord.cli.signal_monitor import SignalMonitor
+from zkcoord.cli.signal_monitor import FROM_PROCESS, SignalMonitor
 from zkcoord.cli.terminal import Terminal
 
 _missed: set[int] = set()
@@ -44,7 +44,8 @@ def run(main: Callable[[], int]) -> int:
         signal.signal(number, signal.SIG_IGN)
         os.killpg(os.getpgrp(), number)
     # The monitor does not get a SIGINT that a program sends to zkcoord alone, so that one still gives an exit code.
-    if signal.SIGINT in monitor.stop() and not was_ignored and code == exit_codes.of_signal(signal.SIGINT):
+    received = {number % FROM_PROCESS for number in monitor.stop()}
+    if signal.SIGINT in received and not was_ignored and code == exit_codes.of_signal(signal.SIGINT):
         signal.signal(signal.SIGINT, signal.SIG_DFL)
         signal.raise_signal(signal.SIGINT)
     return code

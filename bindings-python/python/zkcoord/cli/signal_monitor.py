@@ -10,17 +10,33 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 
+# Added to the number of a SIGINT or SIGQUIT that came from a process instead of a key. macOS does not name the sender.
+FROM_PROCESS = 128
+
 # Its stdin is a socket. It writes a byte for each signal, joins each group that it reads, and exits at end of file.
-_PROGRAM = """# zkcoord-signal-monitor
+# The signals of keys stay blocked and are polled, because a handler in Python does not learn the sender.
+_PROGRAM = f"""# zkcoord-signal-monitor
 import os, select, signal, sys
 os.set_blocking(0, False)
 signal.set_wakeup_fd(0)
-for number in map(int, sys.argv[1:]):
+numbers = set(map(int, sys.argv[1:]))
+keys = numbers.intersection([signal.SIGINT, signal.SIGQUIT])
+for number in numbers:
     signal.signal(number, lambda *_: None)
-    signal.pthread_sigmask(signal.SIG_UNBLOCK, [number])
-while select.select([0], [], []) and (group := os.read(0, 32)):
-    os.setpgid(0, int(group))
-    os.write(0, bytes(1))
+signal.pthread_sigmask(signal.SIG_UNBLOCK, numbers - keys)
+while True:
+    readable, _, _ = select.select([0], [], [], 0.1)
+    for number in keys & signal.sigpending():
+        if not hasattr(signal, "sigwaitinfo"):
+            signal.sigwait([number])
+        elif signal.sigwaitinfo([number]).si_pid:
+            number += {FROM_PROCESS}
+        os.write(0, bytes([number]))
+    if readable:
+        if not (group := os.read(0, 32)):
+            break
+        os.setpgid(0, int(group))
+        os.write(0, bytes(1))
 """
 
 

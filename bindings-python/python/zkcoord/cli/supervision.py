@@ -129,7 +129,9 @@ class Supervisor:
             code = exit_codes.of_signal(-code)
         elif code == 0 and (lost or supervised.was_cut_short):
             code = exit_codes.LOST
-        return Ended(code, lost or supervised.was_terminated, wakeups.asked_to_end or job.was_interrupted)
+        # A command that succeeds has handled the key itself, as psql does to cancel a query.
+        on_request = wakeups.asked_to_end or (job.was_interrupted and code != 0)
+        return Ended(code, lost or supervised.was_terminated, on_request)
 
 
 def _start(
