@@ -1,5 +1,7 @@
 //! One address for several servers, and handshakes that arrive late.
 
+use std::io::{Read, Write};
+use std::net::{TcpListener, TcpStream};
 use std::time::Duration;
 
 use crate::support::{SHORT_SESSION, Sandbox, TIMEOUT, ensemble};
@@ -26,6 +28,29 @@ fn a_silent_server_does_not_hold_up_the_next_attempt_at_its_address() {
     balancer.cut();
     client.counter("/counter").add(1).timeout(Duration::from_secs(14)).wait().unwrap();
     assert!(guard.is_held());
+}
+
+fn forward_frame(mut from: &TcpStream, mut to: &TcpStream) {
+    let mut length = [0; 4];
+    from.read_exact(&mut length).unwrap();
+    let mut body = vec![0; u32::from_be_bytes(length) as usize];
+    from.read_exact(&mut body).unwrap();
+    to.write_all(&[&length[..], &body].concat()).unwrap();
+}
+
+#[test]
+fn a_connection_that_goes_silent_after_its_handshake_does_not_cost_the_session() {
+    let sandbox = Sandbox::new();
+    let (balancer, relay) = (sandbox.proxy(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let client = sandbox.client_with(&balancer.address(), TIMEOUT / 2);
+    let session = client.session_id().unwrap();
+    balancer.rotate(&[relay.local_addr().unwrap().to_string(), shared().host(0), shared().host(0)]);
+    balancer.cut();
+    let (near, far) = (relay.accept().unwrap().0, TcpStream::connect(shared().host(0)).unwrap());
+    forward_frame(&near, &far);
+    forward_frame(&far, &near);
+    await_write(&client);
+    assert_eq!(client.session_id().unwrap(), session);
 }
 
 #[test]
