@@ -23,7 +23,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
-use tokio::sync::{Notify, oneshot};
+use tokio::sync::Notify;
 
 use crate::context::{Context, PerClient};
 use crate::error::{Error, Result};
@@ -150,8 +150,6 @@ impl LocalQueue {
         mut waiter: Waiter,
         deadline: Deadline,
     ) {
-        let timer;
-        (timer, waiter.timer) = (deadline != Deadline::Never).then(oneshot::channel).unzip();
         let mut state = self.state.lock();
         // Skip the check of the queue's length if the lock is idle, because the waiter gets it at once.
         let ahead = state.ahead.filter(|_| !state.linger.is_idle());
@@ -179,8 +177,8 @@ impl LocalQueue {
             };
             context.spawn(guarded(Box::pin(self.clone().run()), Box::new(on_panic)));
         }
-        if let Some(timer) = timer.filter(|timer| !timer.is_closed()) {
-            context.spawn(self.clone().time_out(number, deadline, timer));
+        if let Deadline::At(deadline) = deadline {
+            self.set_deadline(context.runtime(), number, deadline);
         }
     }
 

@@ -1,27 +1,44 @@
 //! The deadline of a waiter in a local queue.
 //!
-//! Each waiter with a deadline has its own timer task. A grant goes straight to the caller, and the timer task then just exits.
+//! Each waiter with a deadline owns a timer of the runtime. A task is spawned only if that timer fires.
 
 use std::sync::Arc;
 
-use tokio::sync::oneshot;
-
+use super::waiters::Timer;
 use super::{HELD_IN_PROCESS, LocalQueue};
 use crate::locks::acquire::{self, LEAVE_LIMIT, lock_name};
 use crate::locks::wait_reason::WaitReason;
-use crate::op::Deadline;
+use crate::runtime::{Deferred, Runtime};
+use crate::util::time::Instant;
+
+/// The function of a waiter's timer.
+struct Timeout {
+    runtime: Runtime,
+    queue: Arc<LocalQueue>,
+    waiter: u64,
+}
+
+impl Deferred for Timeout {
+    fn run(self: Arc<Self>) {
+        let _detached = self.runtime.spawn(self.queue.clone().time_out(self.waiter));
+    }
+}
 
 impl LocalQueue {
-    /// Fails the waiter with this number at its deadline, unless it has left the queue by then, which closes `timer`.
-    pub(super) async fn time_out(
-        self: Arc<LocalQueue>,
-        number: u64,
-        deadline: Deadline,
-        mut timer: oneshot::Sender<()>,
-    ) {
-        if deadline.run(timer.closed()).await.is_some() {
-            return;
+    /// Starts the timer of the waiter with this number, unless it has left the queue.
+    pub(super) fn set_deadline(self: &Arc<LocalQueue>, runtime: &Runtime, number: u64, deadline: Instant) {
+        if let Some(waiter) = self.state.lock().waiters.get_mut(number) {
+            let key = runtime.timer_key(deadline);
+            waiter.timer = Some(Box::new(Timer { runtime: runtime.clone(), key }));
+            runtime.set_timer(
+                key,
+                Arc::new(Timeout { runtime: runtime.clone(), queue: self.clone(), waiter: number }),
+            );
         }
+    }
+
+    /// Fails the waiter with this number, unless it has left the queue.
+    async fn time_out(self: Arc<LocalQueue>, number: u64) {
         let left_server_queue = self.left_server_queue.notified();
         let (mut waiter, ahead, reason, was_last_waiter) = {
             let mut state = self.state.lock();

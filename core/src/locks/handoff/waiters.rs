@@ -11,6 +11,7 @@ use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner::role::Requester;
 use crate::metrics::labels::Acquire;
 use crate::op::{AcquireCall, Answer, CallOptions};
+use crate::runtime::{Runtime, TimerKey};
 use crate::stats::Wait;
 
 /// A pending acquire in a local queue.
@@ -20,8 +21,8 @@ pub(crate) struct Waiter {
     pub(super) handoff: HandoffOptions,
     /// Its number in the order of arrival.
     number: u64,
-    /// Dropped together with the waiter, which stops the waiter's timer task (`timeout.rs`).
-    pub(super) timer: Option<oneshot::Receiver<()>>,
+    /// Boxed, so that a waiter without a deadline reserves no memory for it.
+    pub(super) timer: Option<Box<Timer>>,
     pub(super) options: CallOptions,
     pub(super) wait: Wait,
 }
@@ -53,6 +54,18 @@ impl Waiter {
             self.wait.end(Acquire::of(error.code()));
         }
         drop(self.answer.send(Err(error)));
+    }
+}
+
+/// The timer of a waiter's deadline (`timeout.rs`). Dropping it cancels the timer.
+pub(super) struct Timer {
+    pub(super) runtime: Runtime,
+    pub(super) key: TimerKey,
+}
+
+impl Drop for Timer {
+    fn drop(&mut self) {
+        self.runtime.cancel_timer(self.key);
     }
 }
 
@@ -157,9 +170,17 @@ impl Waiters {
         self.waiting.retain(|waiter| !waiter.is_cancelled());
     }
 
+    fn index_of(&self, number: u64) -> Option<usize> {
+        self.waiting.binary_search_by_key(&number, |waiter| waiter.number).ok()
+    }
+
+    pub(super) fn get_mut(&mut self, number: u64) -> Option<&mut Waiter> {
+        self.index_of(number).map(|index| &mut self.waiting[index])
+    }
+
     /// Removes the waiter with this number. Returns it, and how many others wait before it.
     pub(super) fn remove(&mut self, number: u64) -> Option<(Waiter, usize)> {
-        let index = self.waiting.binary_search_by_key(&number, |waiter| waiter.number).ok()?;
+        let index = self.index_of(number)?;
         let ahead = self.waiting.range(..index).filter(|waiter| !waiter.is_cancelled()).count();
         Some((self.waiting.remove(index)?, ahead))
     }
