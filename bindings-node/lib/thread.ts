@@ -12,7 +12,11 @@ import { withoutBigints } from './json.js'
  * @internal
  */
 export function bindToThread(object: object, facts?: object): void {
-  Object.defineProperties(object, facts ? { ...BOUND, [FACTS]: { value: facts } } : BOUND)
+  // One by one, because merging the descriptors for `defineProperties` takes three times as long, for every handle.
+  Object.defineProperty(object, 'thread', BOUND.thread)
+  Object.defineProperty(object, 'toJSON', BOUND.toJSON)
+  Object.defineProperty(object, inspect.custom, BOUND[inspect.custom])
+  if (facts) Object.defineProperty(object, FACTS, { value: facts })
 }
 
 const FACTS = Symbol('facts')
