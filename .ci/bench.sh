@@ -43,16 +43,15 @@ counts) parts=(counts) ;;
 goals) export BENCH_ROUNDS=${BENCH_ROUNDS:-19} ;;
 esac
 # Release builds of the packages too. They remain, and differ only in speed.
-if [[ $# = 0 || " $*" =~ " "(overhead|languages|headline|others|service) ]]; then
+if [[ $# = 0 || " $*" =~ " "(overhead|languages|others|service) ]]; then
     .ci/build.sh --release
     # The C library as it is installed.
     make install PREFIX="$PWD/$out/c" 2>"$out/c.log" || { cat "$out/c.log" >&2 && exit 1; }
     gcc -std=c11 -O2 -pthread -I"$out/c/include" benches/peers/zkcoord_peer.c -o "$BENCH_C" -L"$out/c/lib" -lzkcoord \
         -Wl,-rpath,"$PWD/$out/c/lib"
 fi
-# The newest Curator that `make matrix` tests with, and its ZooKeeper, whose server is that of the part `newest`.
-newest="$cache/3.9.4/*:$jars/slf4j-api.jar:$jars/slf4j-nop.jar"
-export BENCH_CLASSPATH="$PWD/$out/classes:$newest"
+# The newest Curator that `make matrix` tests with, and its client of ZooKeeper.
+export BENCH_CLASSPATH="$PWD/$out/classes:$cache/3.9.4/*:$jars/slf4j-api.jar:$jars/slf4j-nop.jar"
 if [ "${parts[*]}" != counts ]; then
     fetch_jars 3.9.4
     javac -nowarn -d "$out/classes" -cp "$BENCH_CLASSPATH" benches/peers/CuratorPeer.java
@@ -60,7 +59,7 @@ fi
 
 # versions NAME: prints the versions of the libraries and programs that take part in the run of that name.
 versions() {
-    if [ "$1" = newest ]; then echo zookeeper-3.9.4; else basename "$jars"/zookeeper-[0-9]*.jar .jar; fi
+    basename "$jars"/zookeeper-[0-9]*.jar .jar
     if [ "$1" = counts ]; then
         rustc --version | cut -d ' ' -f 1,2
         env | sed -n 's/^CARGO_PROFILE_RELEASE_//p' | sort
@@ -92,7 +91,6 @@ fi
 for part in "${parts[@]}"; do
     case $part in
     others | paths) with=(benches/peers/stores.sh) ;;
-    newest) with=(env ZOOKEEPER_CLASSPATH="$newest") ;;
     *) with=() ;;
     esac
     run "$part" "${with[@]}" "$program" part "$part"

@@ -60,14 +60,14 @@ const NO_FSYNC: Servers = Servers { force_sync: false, ..NEAR };
 pub(crate) const FLEET: Servers = Servers { deletes_containers: false, ..far(20_000) };
 
 const FAR: &[&str] = &["far"];
-const SOME: &[&str] = &["lock-1", "lock-8", "lock-4x4", "locks-1000", "add-1", "add-16"];
+const SOME: &[&str] = &["lock-1", "lock-8", "locks-1000", "add-16"];
 
 pub(crate) const PARTS: &[Part] = &[
     speed("locks", "Locks", NEAR, &["lock", "locks", "readers", "semaphore"]),
     speed("counters", "Counters and limits", NEAR, &["add", "permits"]),
     speed("paths", "Many paths", NEAR, &["paths"]),
     speed("languages", "Languages", NEAR, &["overhead"]),
-    speed("headline", "The README's table", NEAR, &["headline"]),
+    speed("service", "A busy service", NEAR, &["service-lock-256", "service-add-256", "service-check-256"]),
     speed("waiters", "Many waiters", NEAR, &["waiters"]),
     speed("scale", "Scale", NO_FSYNC, &["scale"]),
     speed("others", "Other stores", NEAR, &["others"]),
@@ -75,9 +75,6 @@ pub(crate) const PARTS: &[Part] = &[
     speed("2ms", "2 ms round trip", far(2_000), FAR),
     speed("10ms", "10 ms round trip", far(10_000), FAR),
     speed("three-nodes", "Three servers", Servers { nodes: 3, ..NEAR }, SOME),
-    speed("no-fsync", "One server with forceSync=no", NO_FSYNC, SOME),
-    // `.ci/bench.sh` names its jars.
-    speed("newest", "ZooKeeper 3.9.4", NEAR, &["lock-8", "lock-4x4", "locks", "readers"]),
     Part { name: "fleet", title: "A web service", measures: Measures::Fleet },
     Part { name: "hot", title: "A hot counter", measures: Measures::Hot },
     Part { name: "counts", title: "Instructions and allocations", measures: Measures::Counts },

@@ -134,11 +134,15 @@ const LANGUAGES: &[Entry] = &[
     variant("Node, addon", Program::Addon, "lock"),
 ];
 
-/// The contestants of the README's table: zkcoord in three languages, and its peers.
-const fn headline(verb: &'static str) -> [Entry; 5] {
-    let python = variant("zkcoord, Python", Program::Python, verb);
-    [ours(verb), python, variant("zkcoord, Node", Program::Node, verb), curator(verb), kazoo(verb)]
-}
+/// A counter of zkcoord in all its languages.
+const COUNTER_LANGUAGES: &[Entry] = &[
+    ours("add"),
+    variant("zkcoord, task", Program::Ours, "add-tasks"),
+    variant("zkcoord, Python", Program::Python, "add"),
+    variant("zkcoord, asyncio", Program::Asyncio, "add"),
+    variant("zkcoord, Node", Program::Node, "add"),
+    variant("zkcoord, C", Program::C, "add"),
+];
 
 /// Locks of other libraries and stores, in the languages for which these are made.
 const OTHERS: &[Entry] = &[
@@ -376,26 +380,8 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         processes: 1,
         entries: LANGUAGES,
     },
-    Workload {
-        name: "overhead-add",
-        title: "1 thread or task, one counter",
-        goals: &[],
-        kind: Kind::Add,
-        crew: 1,
-        processes: 1,
-        entries: &[
-            ours("add"),
-            variant("zkcoord, task", Program::Ours, "add-tasks"),
-            variant("zkcoord, Python", Program::Python, "add"),
-            variant("zkcoord, asyncio", Program::Asyncio, "add"),
-            variant("zkcoord, Node", Program::Node, "add"),
-            variant("zkcoord, C", Program::C, "add"),
-        ],
-    },
-    plain("headline-lock", "1 thread or task, a free mutex", Kind::Lock, (1, 1), &headline("lock")),
-    plain("headline-lock-8", "8 threads or tasks, one mutex", Kind::Lock, (1, 8), &headline("lock")),
-    plain("headline-add-16", "16 threads or tasks, one counter", Kind::Add, (1, 16), &headline("add")),
-    plain("headline-add-4x4", "the same in 4 processes", Kind::Add, (4, 4), &headline("add")),
+    plain("overhead-add", "1 thread or task, one counter", Kind::Add, (1, 1), COUNTER_LANGUAGES),
+    plain("overhead-add-16", "16 threads or tasks, one counter", Kind::Add, (1, 16), COUNTER_LANGUAGES),
     Workload {
         name: "readers-8",
         title: "8 threads that read, one read/write lock",
