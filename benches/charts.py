@@ -39,9 +39,6 @@ HEADLINE = {
     "add-16": "16 个线程累加同一个计数器",
     "add-4x4": "4 个进程各用 4 个线程累加同一个计数器",
 }
-# The parts with other servers, and the workloads that the page shows of them.
-SETUPS = ("three-nodes", "no-fsync", "newest")
-OF_SETUPS = ("lock-1", "lock-8", "locks-1000", "add-16")
 # In pixels: the width of a chart, the height of a bar with its distance to the next, the space below a panel, and the
 # average width of a letter in a wide font.
 WIDTH, ROW, GAP, LETTER = 880, 20, 18, 7.5
@@ -250,16 +247,14 @@ def fleet(part: Result, hot: Result) -> str:
     return table(["call", "keys", *labels], lines)
 
 
-def setups(parts: dict[str, Result]) -> str:
-    """Returns a table of the rates with other servers."""
-    labels = ("zkcoord", "Curator", "kazoo", "crate")
+def rates(part: Result, labels: tuple[str, ...]) -> str:
+    """Returns a table of the rates of these contestants."""
     lines = []
-    for name in SETUPS:
-        for workload in (w for w in parts[name]["workloads"] if w["name"] in OF_SETUPS):
-            rows = by_label(workload)
-            rates = (f"{rows[label]['ops_per_s']:,.0f}" if label in rows else "" for label in labels)
-            lines.append([f"`{name}`", workload["title"], *rates])
-    return table(["part", "workload", *labels], lines)
+    for workload in part["workloads"]:
+        rows = by_label(workload)
+        cells = (f"{rows[label]['ops_per_s']:,.0f}" if label in rows else "" for label in labels)
+        lines.append([workload["title"], *cells])
+    return table(["workload", *(label.removeprefix("zkcoord, ") for label in labels)], lines)
 
 
 def relative(results: list[Result]) -> str:
@@ -311,8 +306,7 @@ def origins(parts: dict[str, Result]) -> str:
 def page(text: str, parts: dict[str, Result]) -> str:
     """Returns the page with its tables filled in, each between a line `<!-- NAME -->` and `<!-- end -->`."""
     compared = [parts["locks"], parts["counters"]]
-    # Only the part `headline` measures contended counters in Python and Node.
-    contended = [workload for workload in parts["headline"]["workloads"] if "-add-" in workload["name"]]
+    languages = ("zkcoord", "zkcoord, C", "zkcoord, asyncio", "zkcoord, Node")
     tables = {
         "origins": origins(parts),
         "peers": peers(compared, PEERS),
@@ -320,8 +314,9 @@ def page(text: str, parts: dict[str, Result]) -> str:
         "headline-zh": headline(compared, translated=True),
         "paths": peers([parts["paths"]], ("Curator", "kazoo", "Redis, limits", "limit, record", "limit")),
         "fleet": fleet(parts["fleet"], parts["hot"]),
-        "setups": setups(parts),
-        "languages": relative(parts["languages"]["workloads"] + contended),
+        "three-nodes": rates(parts["three-nodes"], ("zkcoord", "Curator", "kazoo", "crate")),
+        "service": rates(parts["service"], (*languages, "Curator", "kazoo", "limit")),
+        "languages": relative(parts["languages"]["workloads"]),
         "others": relative(parts["others"]["workloads"]),
         "counts": counts(parts["counts"]),
         "memory": memory(parts["memory"]),
