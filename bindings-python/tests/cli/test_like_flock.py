@@ -184,7 +184,7 @@ TABLE = [
     Row("death by a signal", "$W sh -c 'kill -KILL $$'", "$?=137"),
     Row(
         "environment",
-        "env a.b=$'\\xff' $W env | grep -avE '^(ZKCOORD_|W=|INNER=|PS1=)' | sort | say $(cat -v)",
+        "env LANG=C.UTF-8 a.b=$'\\xff' $W env | grep -avE '^(ZKCOORD_|W=|INNER=|PS1=)' | sort | say $(cat -v)",
     ),
     Row("descriptors", "$W ls /proc/self/fd 7< /dev/null > out; show ."),
     Row("limits", "umask 27; ulimit -Sn 99; $W sh -c 'say $(umask) $(ulimit -n)'", "0027 99, $?=0"),
