@@ -10,10 +10,11 @@ from time import monotonic
 
 
 class FaultyProxy:
-    """Forwards connections to one server."""
+    """Forwards connections to one server, from the address ``source``."""
 
-    def __init__(self, upstream: str) -> None:
+    def __init__(self, upstream: str, source: str) -> None:
         self._upstream = upstream
+        self._source = source
         self._clients: list[StreamWriter] = []
         self._silenced: set[StreamWriter] = set()
         self._response_delay = self._handshake_time = 0.0
@@ -65,7 +66,8 @@ class FaultyProxy:
                 sink.close()
 
         with suppress(OSError, asyncio.CancelledError), closing(client):
-            responses, server = await asyncio.open_connection(*self._upstream.split(":"))
+            host, port = self._upstream.split(":")
+            responses, server = await asyncio.open_connection(host, port, local_addr=(self._source, 0))
             await asyncio.gather(copy(requests, server, request_due), copy(responses, client, response_due))
 
 

@@ -53,9 +53,11 @@ FAULTS: dict[str, Callable[[ZooKeeper], None]] = {
 
 
 def hold(hosts: str, session_timeout: int) -> tuple[zkcoord.Client, zkcoord.Guard]:
-    """Connects a client, which acquires a lock of its own."""
+    """Connects a client, which acquires a lock of its own and listens for its loss."""
     client = zkcoord.connect(hosts, session_timeout=session_timeout, connect_timeout=60)
-    return client, client.mutex(f"/{uuid.uuid4()}").acquire(timeout=60)
+    guard = client.mutex(f"/{uuid.uuid4()}").acquire(timeout=60)
+    guard.on_lost(lambda: None)
+    return client, guard
 
 
 def main() -> None:
@@ -66,7 +68,8 @@ def main() -> None:
         kit.zookeeper(
             nodes=3,
             tick_ms=2000,
-            properties={"initLimit": "10", "syncLimit": "5"},
+            # The holders stand for many machines, so the limit of connections from one address is off.
+            properties={"initLimit": "10", "syncLimit": "5", "maxClientCnxns": "0"},
             java_options=["-Dzookeeper.forceSync=no"],
         ) as servers,
         socket.create_server(("127.0.0.1", 0), backlog=4096) as silent,

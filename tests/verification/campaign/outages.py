@@ -77,6 +77,7 @@ class Outage:
     run: Callable[[Stage], Awaitable[None]]
     servers: int = 1
     holders: int = 10
+    max_connections: int = 60
 
 
 OUTAGES = {
@@ -87,6 +88,9 @@ OUTAGES = {
         "two of three servers are down for 60 s", lambda stage: stage.lose_quorum(60), servers=3
     ),
     "silence": Outage("a proxy is silent for 8 s", lambda stage: stage.silence(8)),
+    "silence-150": Outage(
+        "the same, with `maxClientCnxns=150`", lambda stage: stage.silence(8), max_connections=150
+    ),
     "disk": Outage("each fsync takes 4 s, for 60 s", lambda stage: stage.slow_disk(4, 60)),
     "stall": Outage("the disk stalls for 25 s", lambda stage: stage.slow_disk(25, 25)),
     "late": Outage("responses are 3 s late for 60 s", lambda stage: stage.delay_responses(3, 60)),
@@ -133,15 +137,16 @@ async def measure(kit: Kit, name: str, folder: Path) -> list[str]:
         servers = kit.zookeeper(
             outage.servers,
             tick_ms=2000,
-            properties={"initLimit": "10", "syncLimit": "5"},
+            properties={"initLimit": "10", "syncLimit": "5", "maxClientCnxns": str(outage.max_connections)},
             java_options=["-Dzookeeper.forceSync=yes"],
         )
         stack.enter_context(servers).observer.create_all("/written")
         stage = Stage(servers, servers.leader() if outage.servers > 1 else 0, [], folder / "slow")
         processes = []
-        for library in LIBRARIES:
-            # Each library has its own proxies, so that it waits only behind its own handshakes.
-            proxies = [FaultyProxy(host) for host in servers.hosts.split(",")]
+        for number, library in enumerate(LIBRARIES, start=2):
+            # Each library has its own proxies and source address, so that it waits only behind its own handshakes,
+            # and only its own connections count against a server's limit.
+            proxies = [FaultyProxy(host, f"127.0.0.{number}") for host in servers.hosts.split(",")]
             stage.proxies.extend(proxies)
             hosts = ",".join([await stack.enter_async_context(proxy.listen()) for proxy in proxies])
             processes.append(await start_holders(name, library, hosts, folder))
