@@ -37,7 +37,8 @@ pub fn print() {
     println!(
         "\n## Calls\n\n\
          The figures are those of the median of {CALLS} calls, with the first call's in parentheses where they differ. A lock is acquired and\n\
-         released. Round trips are the caller's wait. Requests and bytes (both directions) include work in the background.\n\n\
+         released. Round trips are the caller's wait. Requests and bytes (both directions) include work in the background.\n\
+         The client is new, so it does not yet combine its reads. That makes a new counter cost one more request than in a long run.\n\n\
          | call | requests | round trips | bytes |\n| --- | ---: | ---: | ---: |"
     );
     locks();
