@@ -139,6 +139,7 @@ export class RateLimiter {
 
   /**
    * Waits as {@link RateLimiter.acquire} does, and returns the permits as an estimate that can be settled later.
+   * Unlike `acquire`, it can be overtaken by other clients while it waits.
    *
    * @param permits - the estimate, at most the burst
    * @param options - `timeout` in milliseconds, and `signal`

@@ -126,7 +126,10 @@ public:
         call(zkcoord_rate_limiter_acquire, permits, timeout);
     }
 
-    /** Waits as acquire() does, and returns the permits as an estimate that can be settled later. */
+    /**
+     * Waits as acquire() does, and returns the permits as an estimate that can be settled later. Unlike acquire(), it can be
+     * overtaken by other clients while it waits.
+     */
     [[nodiscard]] PermitReservation reserve(std::int64_t permits, Timeout timeout = {}) {
         return result<PermitReservation>(zkcoord_rate_limiter_reserve, permits, timeout);
     }

@@ -56,6 +56,8 @@ class RateLimiter(RateLimiterOperations):
     def reserve(self, permits: int, timeout: float | timedelta | None = None) -> PermitReservation:
         """Waits as :meth:`acquire` does, and returns the permits as an estimate that can be settled later.
 
+        Unlike :meth:`acquire`, it can be overtaken by other clients while it waits.
+
         Example::
 
             reservation = limiter.reserve(40, timeout=5)
