@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use zkcoord::{Client, Guard, Result, State};
-use zkcoord_ensemble::{Config, Millis};
+use zkcoord_ensemble::{Config, Fault, Millis};
 use zkcoord_world::balancer::{self, Policy};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host};
@@ -28,6 +28,8 @@ enum Trouble {
     ResetAndSilence,
     /// The same as `Silence`, with slow handshakes at the others.
     SilenceAndBusy(Millis),
+    /// The leader, at which all clients are, is replaced without noticing it. It still answers handshakes and pings.
+    ReplacedLeader,
 }
 
 pub fn print(clients: usize) {
@@ -49,6 +51,7 @@ pub fn print(clients: usize) {
         ("their server goes silent, random balancer over three", BALANCER, Trouble::Silence),
         ("the same, with a reset", BALANCER, Trouble::ResetAndSilence),
         ("the same, without a reset, 30 ms a handshake", BALANCER, Trouble::SilenceAndBusy(30)),
+        ("their leader is replaced without noticing, the same balancer", BALANCER, Trouble::ReplacedLeader),
     ] {
         let servers = |seed| Config { servers: SERVERS, seed, ..Config::default() };
         let runs = SEEDS.map(|seed| measure(servers(seed), run(clients, hosts, trouble, time)));
@@ -75,7 +78,8 @@ async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis
         return Ok([connections(), 0, clients - offline, offline, world::now() as usize]);
     }
 
-    balancer::rotate(Policy::Random, [0]);
+    let leader = world::observe(|ensemble| ensemble.leader()).expect("there is no fault yet");
+    balancer::rotate(Policy::Random, [if let Trouble::ReplacedLeader = trouble { leader } else { 0 }]);
     let holders = try_join_all(fleet.iter().map(|host| host.spawn(hold(hosts, trouble)))).await;
     let holders: Vec<_> = holders.expect("no panic").into_iter().collect::<Result<_>>()?;
     balancer::rotate(Policy::Random, 0..SERVERS);
@@ -89,8 +93,13 @@ async fn run(clients: usize, hosts: &'static str, trouble: Trouble, time: Millis
     if let Trouble::Reset(_) | Trouble::ResetAndSilence = trouble {
         fleet.iter().copied().for_each(network::reset);
     }
-    if !matches!(trouble, Trouble::Reset(_)) {
-        fleet.iter().for_each(|host| network::stall(*host, 0, Direction::ToServer, time));
+    match trouble {
+        Trouble::Reset(_) => {}
+        Trouble::ReplacedLeader => world::ensemble(|ensemble| {
+            ensemble.inject(leader, Fault::MoveToSide(1));
+            (0..SERVERS).filter(|at| *at != leader).for_each(|at| ensemble.inject(at, Fault::Reset));
+        }),
+        _ => fleet.iter().for_each(|host| network::stall(*host, 0, Direction::ToServer, time)),
     }
     let count = |is_counted: fn(&(Client, Guard)) -> bool| {
         fleet.iter().zip(&holders).filter(|(host, holder)| host.enter(|| is_counted(holder))).count()
