@@ -223,8 +223,8 @@ impl Ensemble {
 
     /// Returns the time of the first commit that a read after a `sync` can miss, because a replaced leader answers it.
     pub fn stale_since(&self) -> Option<Millis> {
-        let is_replaced = |peer: &&Peer| matches!(peer.role, Role::Leading(epoch, _) if epoch < self.epoch);
-        let applied = self.peers.iter().filter(is_replaced).map(|peer| peer.server.applied).min()?;
+        let replaced = (0..self.peers.len()).filter(|server| self.is_replaced_leader(*server));
+        let applied = replaced.map(|server| self.peers[server].server.applied).min()?;
         self.journal().times.get(applied).copied()
     }
 
@@ -285,6 +285,11 @@ impl Ensemble {
     /// Returns the leader of the latest epoch, unless it has given up.
     pub fn leader(&self) -> Option<usize> {
         self.peers.iter().position(|peer| matches!(peer.role, Role::Leading(epoch, _) if epoch == self.epoch))
+    }
+
+    /// Returns whether a server still leads an earlier epoch.
+    pub fn is_replaced_leader(&self, server: usize) -> bool {
+        matches!(self.peers[server].role, Role::Leading(epoch, _) if epoch < self.epoch)
     }
 
     /// Returns whether a server is paused.

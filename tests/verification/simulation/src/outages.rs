@@ -58,10 +58,12 @@ pub fn overlap(from: Millis, until: Millis) -> bool {
 /// Returns whether a host, or every host, has been free of faults and their effects since a time.
 pub fn is_calm(plan: &Plan, host: Option<Host>, since: Millis) -> bool {
     // A handshake that a fault has delayed ends the host's connection at its next write, however much later that is. And only a write
-    // shows that its server is a leader that was replaced. It then opens a second connection.
+    // shows that its server is a leader that was replaced. The host may then open a second connection, or resume at the same server.
+    let is_replaced_leader = |server| world::observe(|ensemble| ensemble.is_replaced_leader(server));
     let has_aftermath = host.is_some_and(|host| {
         host.has_disconnected_since(since.saturating_sub(plan.session_timeout / 4))
             || network::connections_of(host).1 > 1
+            || network::server_of(host).is_some_and(is_replaced_leader)
     });
     felt(plan, host, if has_aftermath { 0 } else { since }).is_empty()
 }
