@@ -270,11 +270,12 @@ check_languages() {
     [ "$release" = "${releases[-1]}" ] || return 0
     local copy=$sources-languages program differences
     rm -rf "$copy"
-    mkdir -p "$copy"/{.build,target/debug}
-    git archive "$release" .ci tests/{kit,languages} | tar -x -C "$copy"
+    mkdir -p "$copy"/{.build,bindings-node,target/debug}
+    git archive "$release" .ci examples tests/{kit,languages} | tar -x -C "$copy"
     # The kit of releases up to 0.1.5 had no limit on connections, and this test opens hundreds.
     sed -i "s/String(SESSION_MS) }/String(SESSION_MS), maxClientCnxns: '0' }/" "$copy/tests/languages/outcomes.test.mjs"
     ln -s "$PWD"/{include,node_modules} "$copy"
+    ln -s "$PWD/bindings-node/node_modules" "$copy/bindings-node"
     ln -s "$PWD/.build/venv" "$copy/.build"
     ln -s "$kit" "$libraries"/libzkcoord.so* "$copy/target/debug"
     for program in candidate {outcomes,restart,stopping}/main; do
