@@ -60,11 +60,12 @@ def compiler(language: str, source: Path) -> list[str]:
     """Returns the command that compiles a program against the debug build."""
     if language == "rust":
         messages = map(json.loads, (BUILT / "artifacts.json").read_text().splitlines())
+        # Use the library with a hash in its name. A build with other features overwrites the one without.
         crates = [
-            f"--extern={message['target']['name']}={file}"
+            f"--extern={message['target']['name']}={Path(file).with_suffix('.rlib')}"
             for message in messages
             for file in message.get("filenames", ())
-            if re.search(r"/lib(zkcoord|tokio)(-\w+)?\.rlib$", file) and message["target"]["kind"] == ["lib"]
+            if re.search(r"/lib(zkcoord|tokio)-\w+\.rmeta$", file) and message["target"]["kind"] == ["lib"]
         ]
         return [
             "rustc",
