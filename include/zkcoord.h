@@ -89,10 +89,10 @@
 #include <stdint.h>
 
 /** The version of this header. zkcoord_version() returns that of the library. */
-#define ZKCOORD_VERSION "0.1.6"
+#define ZKCOORD_VERSION "0.1.7"
 #define ZKCOORD_VERSION_MAJOR 0
 #define ZKCOORD_VERSION_MINOR 1
-#define ZKCOORD_VERSION_PATCH 6
+#define ZKCOORD_VERSION_PATCH 7
 
 /** For zkcoord_mutex_options_set_owner(): every call is a new owner, so tasks that share a thread exclude each other. */
 #define ZKCOORD_OWNER_EACH_CALL (-2)
