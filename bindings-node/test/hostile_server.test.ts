@@ -7,9 +7,13 @@ import { promisify } from 'node:util'
 import { FULL, LATENESS, scenario, TIMEOUT } from './support.js'
 
 // The worst attacks of the test kit. Without checks they abort the process, panic, or take its memory.
-const attacks = ['handshake of 2 GiB', 'frame of 1 GiB that arrives', 'list of 2^31-1 names', 'multi without results']
+// The core's tests carry out all attacks. One is enough to show that this package is built with the checks.
+const attacks = ['list of 2^31-1 names']
 if (FULL) {
   attacks.push(
+    'handshake of 2 GiB',
+    'frame of 1 GiB that arrives',
+    'multi without results',
     'handshake of 1 GiB that arrives',
     'timeout 1 ms',
     'timeout of 24 days',

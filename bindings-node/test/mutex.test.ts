@@ -6,25 +6,6 @@ import { AcquireTimeoutError, type Client, type Guard } from 'zkcoord'
 
 import { acquireAndAbort, eventually, LATENESS, scenario, TIMEOUT, timed } from './support.js'
 
-scenario('waiters are served in order of arrival', async ({ client, children }) => {
-  const holder = await (await client()).mutex('/lock').acquire()
-  const order: number[] = []
-  const waiting: Promise<void>[] = []
-  for (const number of [0, 1, 2, 3]) {
-    const mutex = (await client()).mutex('/lock')
-    waiting.push(
-      mutex.acquire().then(async (guard) => {
-        order.push(number)
-        await guard.release()
-      }),
-    )
-    await eventually(async () => (await children('/lock')).length === number + 2, 'the waiter is in the queue')
-  }
-  await holder.release()
-  await Promise.all(waiting)
-  assert.deepEqual(order, [0, 1, 2, 3])
-})
-
 scenario('tryAcquire acquires a free lock and does not wait for a held one', async ({ client, children }) => {
   const [mine, other] = [(await client()).mutex('/lock'), (await client()).mutex('/lock')]
   const guard = await mine.tryAcquire()

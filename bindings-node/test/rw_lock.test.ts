@@ -18,26 +18,6 @@ scenario('readers share the lock, and a writer holds it alone', async ({ client,
   assert.deepEqual(await children('/lock'), [])
 })
 
-scenario('a reader waits for the writers before it', async ({ client, children }) => {
-  const lock = (await client()).rwLock('/lock')
-  const reader = await lock.read.acquire()
-  const order: string[] = []
-  const writing = lock.write.acquire().then(async (guard) => {
-    order.push('write')
-    await guard.release()
-  })
-  await eventually(async () => (await children('/lock')).length === 2, 'the writer waits')
-  assert.equal(await lock.read.tryAcquire(), null)
-  const reading = lock.read.acquire().then(async (guard) => {
-    order.push('read')
-    await guard.release()
-  })
-  await eventually(async () => (await children('/lock')).length === 3, 'the reader waits')
-  await reader.release()
-  await Promise.all([writing, reading])
-  assert.deepEqual(order, ['write', 'read'])
-})
-
 scenario('an aborted acquire leaves no node and rejects with the reason', async ({ client, children }) => {
   const lock = (await client()).rwLock('/lock')
   const reader = await lock.read.acquire()

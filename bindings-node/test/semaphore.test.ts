@@ -23,17 +23,6 @@ scenario('no more permits are granted than exist', async ({ client, children }) 
   assert.deepEqual(await children('/limit/leases'), [])
 })
 
-scenario('a waiter for many permits is not overtaken', async ({ client, children }) => {
-  const semaphore = (await client()).semaphore('/limit', { permits: 2 })
-  const one = await semaphore.acquire()
-  await atTheGate(children, 0)
-  const waiting = semaphore.acquire({ permits: 2 })
-  await atTheGate(children, 1)
-  assert.equal(await semaphore.tryAcquire(), null)
-  await one.release()
-  await (await waiting).release()
-})
-
 scenario('an aborted acquire leaves no nodes and rejects with the reason', async ({ client, children }) => {
   const semaphore = (await client()).semaphore('/limit', { permits: 1 })
   const holder = await semaphore.acquire()

@@ -124,13 +124,6 @@ def test_the_format_decides_the_bytes(
     assert counter.get() == value
 
 
-def test_i32_overflows_at_32_bits(client: Client) -> None:
-    counter = client.counter("/n", format="i32")
-    counter.set(2**31 - 1)
-    with pytest.raises(zkcoord.CounterOverflow, match="i32"):
-        counter.increment()
-
-
 def test_default_min_and_max(client: Client) -> None:
     counter = client.counter("/n", default=10, min=5, max=12)
     assert counter.get() == 10

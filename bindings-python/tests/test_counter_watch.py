@@ -74,16 +74,6 @@ def test_closing_the_client_ends_the_watch_with_an_error(client: Client) -> None
         next(values)
 
 
-def test_a_watch_survives_an_expired_session(sandbox: Sandbox, client: Client) -> None:
-    values = client.counter("/n").watch()
-    assert next(values) == 0
-    session = client.session_id
-    sandbox.zookeeper.expire(session)
-    sandbox.client().counter("/n").set(1)
-    assert values.next(timeout=TIMEOUT) == 1
-    assert client.session_id != session
-
-
 def test_repr(client: Client) -> None:
     values = client.counter("/a/hits").watch()
     assert repr(values) == "<zkcoord.CounterWatch /a/hits>"

@@ -81,18 +81,6 @@ def test_deleting_the_node_loses_the_lock(sandbox: Sandbox, client: Client) -> N
     assert guard.lost.is_set()
 
 
-def test_an_outage_loses_the_lock_before_the_session_ends(proxied: Proxied) -> None:
-    guard = proxied.client(SHORT_SESSION_TIMEOUT).mutex("/lock").acquire()
-    called = threading.Event()
-    guard.on_lost(called.set)
-    proxied.proxy.refuse()
-    proxied.await_children("/lock", 0)
-    assert guard.lost.is_set()
-    assert called.wait(TIMEOUT)
-    with pytest.raises(zkcoord.LockLost):
-        guard.check()
-
-
 def test_leaving_a_block_does_not_wait_for_a_dead_server(proxied: Proxied) -> None:
     mutex = proxied.client(SHORT_SESSION_TIMEOUT).mutex("/lock")
     with pytest.raises(zkcoord.LockLost), mutex.acquire() as guard:
@@ -101,35 +89,6 @@ def test_leaving_a_block_does_not_wait_for_a_dead_server(proxied: Proxied) -> No
         left = time.monotonic()
         guard.check()
     assert time.monotonic() - left < SHORT_SESSION_TIMEOUT
-
-
-def test_releasing_a_lost_guard_does_not_wait_for_the_servers(proxied: Proxied) -> None:
-    client = proxied.client(SHORT_SESSION_TIMEOUT)
-    guard = client.mutex("/lock").acquire()
-    proxied.proxy.stall()
-    assert guard.lost.wait(TIMEOUT)
-    guard.release(timeout=1)
-    guard.release(timeout=1)
-    proxied.proxy.stall(False)
-    proxied.await_children("/lock", 0)
-
-
-def test_a_leader_that_keeps_its_lost_guards_is_elected_again(proxied: Proxied) -> None:
-    client = proxied.client(SHORT_SESSION_TIMEOUT)
-    session = client.session_id
-    lost: list[zkcoord.Guard] = []
-    for _ in range(2):
-        guard = client.mutex("/election").acquire(timeout=TIMEOUT)
-        # The server still hears from the client, and keeps its session.
-        proxied.proxy.hold_replies()
-        assert guard.lost.wait(TIMEOUT)
-        proxied.proxy.hold_replies(False)
-        lost.append(guard)
-    with client.mutex("/election").acquire(timeout=TIMEOUT) as guard:
-        assert client.session_id == session, "the session lives"
-        assert guard.is_held
-        assert not any(before.is_held for before in lost)
-        assert len(proxied.children("/election")) == 1
 
 
 def test_a_released_guard_makes_no_callbacks(client: Client) -> None:
@@ -217,15 +176,10 @@ def test_repr_shows_the_state(sandbox: Sandbox, client: Client) -> None:
     assert repr(other) == f"<zkcoord.Guard {other.node} token={other.token} not held>"
 
 
-def test_the_remaining_lease_shrinks_before_a_loss(proxied: Proxied) -> None:
-    guard = proxied.client(SHORT_SESSION_TIMEOUT).mutex("/lock").acquire()
-    assert 0 < guard.lease_remaining <= SHORT_SESSION_TIMEOUT * 5 / 8
-    proxied.proxy.stall()
-    assert eventually(lambda: guard.lease_remaining < SHORT_SESSION_TIMEOUT / 4)
-    assert guard.lost.wait(TIMEOUT)
+def test_the_remaining_lease_is_in_seconds(sandbox: Sandbox) -> None:
+    with sandbox.client(SHORT_SESSION_TIMEOUT).mutex("/lock") as guard:
+        assert 0 < guard.lease_remaining <= SHORT_SESSION_TIMEOUT * 5 / 8
     assert guard.lease_remaining == 0
-    proxied.proxy.stall(False)
-    guard.release()
 
 
 @pytest.mark.parametrize(

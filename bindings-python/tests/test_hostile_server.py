@@ -10,14 +10,13 @@ from zkcoord_testkit import Kit
 pytestmark = pytest.mark.slow
 
 # The worst attacks of the test kit. Without checks they abort the process, panic, or take its memory.
-ATTACKS = [
-    "handshake of 2 GiB",
-    "frame of 1 GiB that arrives",
-    "list of 2^31-1 names",
-    "multi without results",
-]
+# The core's tests carry out all attacks. One is enough to show that this package is built with the checks.
+ATTACKS = ["list of 2^31-1 names"]
 if FULL:
     ATTACKS += [
+        "handshake of 2 GiB",
+        "frame of 1 GiB that arrives",
+        "multi without results",
         "handshake of 1 GiB that arrives",
         "timeout 1 ms",
         "timeout of 24 days",

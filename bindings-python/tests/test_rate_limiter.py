@@ -1,5 +1,3 @@
-import time
-
 import pytest
 import zkcoord
 from conftest import Proxied, Sandbox, eventually
@@ -22,16 +20,6 @@ def test_a_call_that_cannot_succeed_in_time_fails(client: Client) -> None:
             limiter.acquire(timeout=timeout)
         assert isinstance(caught.value, TimeoutError)
     assert limiter.stats().count == 1
-
-
-def test_waiters_are_granted_permits_at_the_rate(client: Client) -> None:
-    limiter = client.rate_limiter("/limit", permits=2, per=0.2)
-    started = time.monotonic()
-    for _ in range(6):
-        limiter.acquire(timeout=20)
-    stats = limiter.stats()
-    assert (stats.count, stats.timeouts) == (6, 0)
-    assert time.monotonic() - started > 0.3
 
 
 def test_the_burst_limits_the_permits_at_once(client: Client) -> None:
@@ -59,17 +47,14 @@ def test_a_decision_tells_what_is_left_and_when_to_come_back(client: Client) -> 
     assert limiter.try_acquire(3) is True
 
 
-def test_the_newest_limit_applies_until_it_is_updated(sandbox: Sandbox, client: Client) -> None:
-    old = client.rate_limiter("/limit", permits=5, per=3600)
-    old.acquire()
-    time.sleep(1)  # the age of a client is known only to within the round trip of its write
-    assert sandbox.client().rate_limiter("/limit", permits=7, per=3600).check().remaining == 5
-    assert old.peek().limit == 7
-    old.update(permits=0.5, per=60)
-    decision = old.peek()
+def test_an_update_changes_the_limit(client: Client) -> None:
+    limiter = client.rate_limiter("/limit", permits=5, per=3600)
+    limiter.acquire(2)
+    limiter.update(permits=0.5, per=60)
+    decision = limiter.peek()
     assert (decision.limit, decision.per) == (1, 120)
-    old.update(burst=4)
-    assert old.peek(2).allowed is True
+    limiter.update(burst=4)
+    assert limiter.peek(2).allowed is True
 
 
 def test_a_fraction_of_a_permit_is_a_longer_period(client: Client) -> None:

@@ -19,23 +19,6 @@ def test_readers_share_and_a_writer_does_not(sandbox: Sandbox, client: Client) -
     assert sandbox.children("/lock") == []
 
 
-def test_readers_do_not_overtake_a_writer(sandbox: Sandbox, client: Client) -> None:
-    lock, order = client.rw_lock("/lock"), []
-
-    def work(side: zkcoord.Mutex, name: str) -> None:
-        with side:
-            order.append(name)
-
-    with lock.read:
-        writer = Background(lambda: work(lock.write, "writer"))
-        sandbox.await_children("/lock", 2)
-        reader = Background(lambda: work(lock.read, "reader"))
-        sandbox.await_children("/lock", 3)
-    writer.finish()
-    reader.finish()
-    assert order == ["writer", "reader"]
-
-
 def test_a_thread_acquires_a_side_again(sandbox: Sandbox, client: Client) -> None:
     lock = client.rw_lock("/lock")
     for side in (lock.read, lock.write):

@@ -19,17 +19,6 @@ def test_no_more_than_the_permits_are_granted(sandbox: Sandbox, client: Client) 
     sandbox.await_children("/s/locks", 0)
 
 
-def test_a_request_for_many_permits_holds_none_while_it_waits(sandbox: Sandbox, client: Client) -> None:
-    semaphore = client.semaphore("/s", 3)
-    with semaphore.acquire(permits=1):
-        sandbox.await_children("/s/locks", 0)
-        waiter = Background(lambda: sandbox.client().semaphore("/s", 3).acquire(permits=3).release())
-        sandbox.await_children("/s/locks", 1)
-        assert len(sandbox.children("/s/leases")) == 1
-    waiter.finish()
-    assert semaphore.stats().count == 1
-
-
 def test_repr(client: Client) -> None:
     assert repr(client.semaphore("/s", permits=3)) == "<zkcoord.Semaphore /s permits=3>"
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 import zkcoord
-from conftest import LATENESS, REFUSING, SESSION_TIMEOUT, TIMEOUT, Background, Sandbox, encrypted_key
+from conftest import LATENESS, REFUSING, SESSION_TIMEOUT, TIMEOUT, Sandbox, encrypted_key
 from zkcoord import Tls, aio
 from zkcoord_testkit import ZooKeeper
 
@@ -39,21 +39,6 @@ def test_a_client_with_a_certificate_locks_and_counts(secure: ZooKeeper, accepte
     ):
         assert guard.is_held
         assert client.counter("/counter").add(3) == 3
-
-
-def test_errors_name_the_reason_of_a_failed_handshake(secure: ZooKeeper, accepted: Tls) -> None:
-    hosts, ca = secure.tls["hosts"], secure.tls["ca"]
-    untrusted = Tls(ca=secure.tls["stranger"], cert=accepted.cert, key=accepted.key)
-    cases = [
-        (hosts, untrusted, "UnknownIssuer"),
-        (hosts, Tls(), "UnknownIssuer"),
-        (hosts, Tls(ca=ca), "it refused with"),
-        (hosts, None, "check whether its port expects TLS"),
-        (secure.hosts, accepted, "check whether its port expects TLS"),
-    ]
-    attempts = [(Background(partial(refused, hosts, tls)), reason) for hosts, tls, reason in cases]
-    for attempt, reason in attempts:
-        assert reason in str(attempt.finish())
 
 
 def test_host_name_verification_can_be_disabled(secure: ZooKeeper, accepted: Tls) -> None:

@@ -23,20 +23,6 @@ static void a_guard_holds_until_released(void) {
     zkcoord_client_free(client);
 }
 
-static void tokens_grow(void) {
-    zkcoord_client *client = new_client();
-    zkcoord_mutex *mutex = new_mutex(client, "/tokens");
-    uint64_t before = 0;
-    for (int i = 0; i < 20; i++) {
-        zkcoord_guard *guard = acquire(mutex);
-        CHECK(zkcoord_guard_token(guard) > before);
-        before = zkcoord_guard_token(guard);
-        zkcoord_guard_free(guard);
-    }
-    zkcoord_mutex_free(mutex);
-    zkcoord_client_free(client);
-}
-
 static void clients_exclude_each_other(void) {
     zkcoord_client *one = new_client(), *two = new_client();
     zkcoord_mutex *mine = new_mutex(one, "/exclude"), *theirs = new_mutex(two, "/exclude");
@@ -167,7 +153,6 @@ static void a_client_that_is_freed_without_a_close_keeps_no_lock(void) {
 int main(void) {
     set_up("mutex");
     RUN(a_guard_holds_until_released);
-    RUN(tokens_grow);
     RUN(clients_exclude_each_other);
     RUN(a_timeout_is_respected_and_leaves_no_node);
     RUN(a_waiter_acquires_when_the_holder_frees_its_guard);

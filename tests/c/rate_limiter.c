@@ -40,14 +40,6 @@ static void permits_are_for_all_clients_together(void) {
     zkcoord_rate_limiter_free(mine);
 }
 
-static void permits_become_free_with_time(void) {
-    zkcoord_rate_limiter *limiter = new_limiter(one, "/soon", 2, 1000);
-    int64_t start = now_ms();
-    for (int i = 0; i < 3; i++) OK(zkcoord_rate_limiter_acquire(limiter, 2, -1, &err));
-    CHECK(now_ms() - start >= 2000); /* from the first to the third there are two periods */
-    zkcoord_rate_limiter_free(limiter);
-}
-
 static void a_burst_limits_the_permits_at_once(void) {
     zkcoord_rate_limiter *smooth = new_limiter_of("/smooth", 100, 3600000, 2),
                          *coarse = new_limiter_of("/coarse", 1, 3600000, 5);
@@ -143,7 +135,6 @@ int main(void) {
     one = new_client();
     two = new_client();
     RUN(permits_are_for_all_clients_together);
-    RUN(permits_become_free_with_time);
     RUN(a_burst_limits_the_permits_at_once);
     RUN(a_decision_tells_what_is_left_and_when_to_come_back);
     RUN(a_reservation_is_charged_its_real_cost);

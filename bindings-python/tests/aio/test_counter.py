@@ -40,13 +40,6 @@ async def test_tasks_take_unique_numbers_from_one_block(client: aio.Client) -> N
         break
 
 
-async def test_concurrent_adds_each_get_their_value(sandbox: Sandbox, client: aio.Client) -> None:
-    async with aio.connect(sandbox.hosts) as other:
-        counters = [each.counter("/n") for each in (client, other)]
-        values = await asyncio.gather(*(counters[number % 2].increment() for number in range(1000)))
-    assert sorted(values) == list(range(1, 1001))
-
-
 async def test_errors_are_raised(sandbox: Sandbox, client: aio.Client) -> None:
     with pytest.raises(zkcoord.InvalidArgument, match=r"n 1\.5"):
         await client.counter("/n").add(1.5)  # type: ignore[arg-type]

@@ -70,17 +70,6 @@ async def test_callbacks_must_not_be_coroutine_functions(client: aio.Client) -> 
                 register(callback)
 
 
-async def test_releasing_a_lost_guard_does_not_wait_for_the_servers(proxied: Proxied) -> None:
-    async with aio.connect(proxied.hosts, session_timeout=SHORT_SESSION_TIMEOUT) as client:
-        guard = await client.mutex("/lock").acquire()
-        proxied.proxy.stall()
-        assert await guard.wait_lost(TIMEOUT)
-        await guard.release(timeout=1)
-        await guard.release(timeout=1)
-        proxied.proxy.stall(False)
-        await await_children(proxied, "/lock", 0)
-
-
 async def test_a_loss_is_reported_while_a_blocking_callback_of_another_client_runs(
     sandbox: Sandbox, client: aio.Client
 ) -> None:

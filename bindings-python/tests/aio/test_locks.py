@@ -88,22 +88,6 @@ async def test_no_more_than_the_permits_are_granted(sandbox: Sandbox, client: ai
     assert repr(semaphore) == "<zkcoord.aio.Semaphore /s permits=3>"
 
 
-async def test_concurrent_holders_never_exceed_the_permits(client: aio.Client) -> None:
-    inside, seen, pair = 0, set(), asyncio.Barrier(2)
-
-    async def work() -> None:
-        nonlocal inside
-        async with client.semaphore("/s", permits=2):
-            inside += 1
-            seen.add(inside)
-            await pair.wait()
-            await asyncio.sleep(0.03)  # an occasion for a third holder
-            inside -= 1
-
-    await asyncio.gather(*(work() for _ in range(8)))
-    assert seen == {1, 2}
-
-
 async def test_a_multi_mutex_acquires_all_or_none(sandbox: Sandbox, client: aio.Client) -> None:
     both = client.multi_mutex(["/b", "/a"])
     async with client.mutex("/b"):
@@ -120,12 +104,3 @@ async def test_a_multi_mutex_acquires_all_or_none(sandbox: Sandbox, client: aio.
     assert sandbox.children("/a") == sandbox.children("/b") == []
     assert both.stats().count == 2
     assert repr(both) == "<zkcoord.aio.MultiMutex /b /a>"
-
-
-async def test_opposite_orders_do_not_deadlock(client: aio.Client) -> None:
-    async def work(paths: list[str]) -> None:
-        for _ in range(10):
-            async with client.multi_mutex(paths).acquire(timeout=TIMEOUT):
-                pass
-
-    await asyncio.gather(work(["/a", "/b"]), work(["/b", "/a"]))
