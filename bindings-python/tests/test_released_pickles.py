@@ -56,7 +56,7 @@ def _state(value: object) -> object:
     return value if callable(value) else (repr(value), value.__reduce_ex__(4)[:3])
 
 
-@pytest.mark.parametrize("release", ["0.1.5"])
+@pytest.mark.parametrize("release", ["0.1.5", "0.1.6"])
 def test_the_pickles_of_a_release_load_whole(release: str) -> None:
     expected = _contents()
     loaded = pickle.loads((FIXTURES / f"{release}.pickle").read_bytes())
