@@ -12,8 +12,8 @@ setup:        ## Fetch what building and testing need into .build; needs no root
 	@.ci/setup.sh tests check
 demo:         ## Start a server, and let four languages contend for one lock
 	@.ci/suites/demo.sh
-test:         ## Run the quick tests in all languages; the last line is "N passed, M failed"
-	@.ci/test.sh test
+test:         ## Run the quick tests in all languages; the last line is "N passed, M failed" (CHECK=yes adds `make check`)
+	@.ci/test.sh $(if $(filter yes,$(CHECK)),gate,test)
 check:        ## Run the slow tests, linters, type checkers and the simulator, and check documents, packages and compatibility
 	@.ci/test.sh check
 test-full: setup ## Both in their long forms, and more; resumes (PARTS="tests searches releases servers packages documents" SEED=)

@@ -2,52 +2,56 @@
 # Runs the suites of some targets from one debug build, and prints one line over all of them at the end: "N passed, M failed".
 #
 #     .ci/test.sh test     the quick tests of behaviour, in all languages, against real servers
-#     .ci/test.sh check    the other tests, the newest Python, linters, types, documents, the simulator, thread orders,
-#                          the installed library, the plain crate and the releases
+#     .ci/test.sh check    the rest of the gate: slow tests, linters, types, documents, the simulator, the first and the last release
+#     .ci/test.sh gate     both, in one queue
 #     .ci/test.sh full [PART]...
-#                          both in their long forms, and more; the functions full_PART below are the parts
+#                          the gate in its long form, and more; the functions full_PART below are the parts
 #
 # Each suite writes to .build/logs, and ends with a line "<name>: N passed, M failed". One without that line has failed.
 # The full tier records each suite that passes in .build/passed, and skips it while the sources and the seed stay the same.
 [ "${1:-}" != full ] || export ZKCOORD_FULL=1
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
-# A suite is a script of .ci/suites with its arguments. Those with servers wait for much of their time, so they run side by side.
-target_test() {
-    suites 3 {python,rust,node,c,languages}" quick" demo
+# A suite is a script of .ci/suites with its arguments. These are the suites of the gate, the longest first, so that none is left to run
+# alone at the end. Those that share a build come later than the one that makes it. Each of them is in a part of the full tier too.
+queue=(
+    simulation "rust slow" "python slow" "python quick" "rust quick" "c slow" lint "node quick" releases "python newest" libzkcoord
+    grid "simulation compare" "python check" "node slow" rustdoc "c quick" headers "languages quick" "node check" house demo
+)
+
+# run_queue GREP_ARGUMENT...: runs the suites that match. Those with servers wait for much of their time, so three run side by side.
+run_queue() {
+    local chosen
+    mapfile -t chosen < <(printf '%s\n' "${queue[@]}" | grep -E "$@")
+    suites 3 "${chosen[@]}"
 }
 
-slow_tests() {
-    suites 3 "python newest" {rust,python,c,languages,node}" slow"
-    suites 1 {rust,python,node}" timed"
-}
+run_timed() { suites 1 {rust,python,node}" timed"; }
 
-# Each of these suites is in a part of the full tier too.
+target_test() { run_queue 'quick|demo'; }
+
 target_check() {
-    slow_tests
-    (
-        renice -n 19 -p $BASHPID >/dev/null || true
-        suites 1 headers house simulation
-    ) &
-    suites 1 "rust check"
-    # These share cargo's lock on the build.
-    suites 1 lint rustdoc plain libzkcoord threads &
-    suites 1 releases "python check" "node check" "simulation compare"
-    wait
+    run_queue --invert-match 'quick|demo'
+    run_timed
+}
+
+target_gate() {
+    run_queue .
+    run_timed
 }
 
 parts=(tests searches releases servers packages documents)
 
 full_tests() {
-    target_test
-    slow_tests
+    suites 3 "python newest" {rust,python,c,languages,node}" slow" {python,rust,node,c,languages}" quick" demo
+    run_timed
 }
 
 full_searches() {
     suites 1 "rust check"
     # Alone, because a program that waits for a processor under valgrind loses its leases.
     suites 1 "c valgrind" campaign
-    suites 2 simulation fuzz threads "simulation compare"
+    suites 2 simulation fuzz threads grid "simulation compare"
 }
 
 full_releases() { suites 1 releases "releases tests" "releases rust_tests" "releases languages"; }

@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Tests libzkcoord as C and C++ teams get it: installs it into a temporary folder, checks the library and its ABI, links it in
 # every way that the docs name, runs the examples against a real server, moves the installation, and removes it. Also runs
-# the code that the docs show. The gate installs the debug build; the full tier builds the library as users do, with and without TLS.
+# the code that the docs show. The gate installs the debug build, and leaves out the move, the removal and CMake's static targets.
+# The full tier builds the library as users do, with and without TLS.
 #
 #     .ci/suites/libzkcoord.sh         does all of that
 #     .ci/suites/libzkcoord.sh docs    only runs the code of the docs
@@ -126,6 +127,7 @@ check_cmake() {
             count "$example in C++$standard runs" runs "$example" "$root.build/$example-cpp$standard"
         done
     done
+    is_full || return 0
     for example in lock-c-static lock-cpp-static; do
         count "$example, find_package" with_cmake "$example"
         count "$example does not need the shared library" no needs_library "$root.build/$example"
@@ -218,9 +220,11 @@ elif [ "${1:-}" = --with-server ]; then
     check_versions
     check_dlopen
     check_exit
-    check_move
-    check_package
-    ! is_full || check_without_tls
+    if is_full; then
+        check_move
+        check_package
+        check_without_tls
+    fi
     finish libzkcoord
 else
     build

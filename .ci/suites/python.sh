@@ -3,7 +3,7 @@
 #
 #     .ci/suites/python.sh                              the tests of behaviour that are not marked as timed, and the examples
 #     .ci/suites/python.sh quick|slow                   the part of that for `make test`, or the rest
-#     .ci/suites/python.sh newest                       those tests on the newest Python
+#     .ci/suites/python.sh newest                       on the newest Python, those that depend on the interpreter; all in the full tier
 #     .ci/suites/python.sh timed                        the timed tests, which need a quiet machine
 #     .ci/suites/python.sh check                        the code of the documents, the stub and the source distribution
 #     .ci/suites/python.sh test [PYTEST_ARGUMENT]...    only pytest, in bindings-python: test tests/test_mutex.py
@@ -12,11 +12,16 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 package=bindings-python
 report=$logs/python${1:+-$1}.xml
 documents=("$package"/tests/test_{readme,docs,frameworks,migration}.py)
+# These depend on the interpreter: on its frames, signals, exit, fork, threads, asyncio, pickles and argument parser.
+interpreter=(
+    "$package"/tests/test_{advice,decorator,exit,fork,once_exit,reentry,released_pickles,signals,skipped_turn,subinterpreter,threads}.py
+    "$package"/tests/{test_unfinished_work.py,aio,cli/test_generated_help.py,cli/test_usage.py}
+)
 
 run_tests() { count_report "$report" pytest --quiet --junit-xml "$report" "$@"; }
 
-# run_behaviour [MARKERS]: each process has a server of its own.
-run_behaviour() { run_tests --numprocesses 3 --dist loadfile -m "not timed${1:+ and $1}" "${documents[@]/#/--ignore=}"; }
+# run_behaviour [MARKERS [FILE]...]: each process has a server of its own.
+run_behaviour() { run_tests --numprocesses 3 --dist loadfile -m "not timed${1:+ and $1}" "${documents[@]/#/--ignore=}" "${@:2}"; }
 
 # Notes which blocks of the documents the tests run, for .ci/docs/guide.py.
 note_blocks() {
@@ -53,7 +58,8 @@ check)
     ;;
 newest)
     .ci/setup.sh newest-python
-    PATH=$PWD/.build/venv-newest/bin:$PATH run_behaviour
+    ! is_full || interpreter=()
+    PATH=$PWD/.build/venv-newest/bin:$PATH run_behaviour '' "${interpreter[@]}"
     ;;
 slow) run_behaviour slow ;;
 *)

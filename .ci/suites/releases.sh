@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Checks that programs of every release (tests/distribution/releases/releases.txt) keep working with this build. tests/distribution/releases/README.md describes
-# the checks. The tests of a release in Rust, C and C++ are compiled only in the full tier.
+# the checks. The gate takes the programs of the first and the last release. The full tier takes those of all, and compiles their tests
+# in Rust, C and C++ too.
 #
 #     .ci/suites/releases.sh [PART]...     by default rust, c, python, node and formats
 #     .ci/suites/releases.sh tests         the last release's Python and Node tests
@@ -16,6 +17,9 @@ headers=.build/releases/include
 link=(-L"$libraries" "-Wl,-rpath,$libraries" -lzkcoord)
 mapfile -t releases <tests/distribution/releases/releases.txt
 [ -z "${RELEASE:-}" ] || releases=("$RELEASE")
+checked=("${releases[@]}")
+is_full || [ -n "${RELEASE:-}" ] || checked=("${releases[0]}" "${releases[-1]}")
+declare -A seen
 
 # The functions below check the release whose sources are in $sources.
 
@@ -23,6 +27,17 @@ mapfile -t releases <tests/distribution/releases/releases.txt
 runs() {
     local output
     output=$(timeout 60 "$@" 2>&1) || { echo "$output" >&2 && return 1; }
+}
+
+# new_examples FUNCTION FILE...: calls the function for each example, unless an earlier release has the same.
+new_examples() {
+    local file hash files=()
+    for file in "${@:2}"; do
+        hash=$(git hash-object "$file")
+        [ -n "${seen[$hash]:-}" ] || files+=("$file")
+        seen[$hash]=yes
+    done
+    side_by_side "$1" "${files[@]}"
 }
 
 keeps_members() { count "$release: the members in $1" python3 .ci/api/released_members.py "$1" "$sources"; }
@@ -49,7 +64,9 @@ rust_compiles() {
 
 rust_test() { count "$1 compiles" rust_compiles "$1" --test --emit metadata -o "$1.rmeta"; }
 
-rust_example() { rust_compiles "$1" -o "$1.out" && runs "$1.out"; }
+rust_runs() { rust_compiles "$1" -o "$1.out" && runs "$1.out"; }
+
+rust_example() { count "$1" rust_runs "$1"; }
 
 # The two members that the first two releases declare in ways that exclude each other. tests/distribution/releases/README.md names them.
 upgrade_first_release() {
@@ -83,10 +100,10 @@ check_patch() {
 }
 
 check_rust() {
-    local crates=("${crates[@]}") core example
+    local crates=("${crates[@]}") core
     keeps_members rust
     check_patch
-    for example in "$sources"/examples/*.rs; do count "$example" rust_example "$example"; done
+    new_examples rust_example "$sources"/examples/*.rs
     [ "$release" != 065587a ] || upgrade_first_release
     core=$(printf '%s\n' "${crates[@]}" | sed -n 's/^--extern=zkcoord=//p')
     count "$release: ffi compiles" rust_compiles "$sources/ffi/src/lib.rs" --extern zkcoord_core="$core" \
@@ -122,17 +139,17 @@ c_test() { cmp -s "$1" "${1#"$sources"/}" || count "$1 compiles" c_compiles "$1"
 # c_runs FILE HEADERS
 c_runs() { c_compiles "$1" -I"$2" -o "$1.out" "${link[@]}" && runs "$1.out"; }
 
-c_example() {
-    count "$1" c_runs "$1" $headers
-    [[ $1 != *.c ]] || count "$1 with the header of its release" c_runs "$1" "$sources/include"
-}
+c_example() { count "$1" c_runs "$1" $headers; }
+
+c_example_as_released() { count "$1 with the header of its release" c_runs "$1" "$sources/include"; }
 
 check_c() {
     keeps_members cpp
     # It includes a file that the suite c generates.
     rm "$sources/tests/c/header_example.c"
     ! is_full || side_by_side c_test "$sources"/tests/c/*.{c,cpp}
-    side_by_side c_example "$sources"/examples/*.{c,cpp}
+    new_examples c_example "$sources"/examples/*.{c,cpp}
+    side_by_side c_example_as_released "$sources"/examples/*.c
 }
 
 # Python ---------------------------------------------------------------------------------------------------------------
@@ -151,7 +168,7 @@ shares_paths() {
 check_python() {
     count "$release: the Python API" python .ci/api/released_python.py "$sources"
     keeps_types python
-    side_by_side python_example "$sources"/examples/*.py
+    new_examples python_example "$sources"/examples/*.py
     ! is_full || [ "$release" != "${releases[-1]}" ] || count "$release: a rolling upgrade" shares_paths
 }
 
@@ -198,7 +215,7 @@ check_node() {
     ln -sfn "$PWD/bindings-node/node_modules" "$sources/bindings-node/node_modules"
     count "$release: the Node declarations" node_types_fit
     count "$release: the Node tests compile" node_tests_compile
-    side_by_side node_example "$sources"/examples/*.mjs
+    new_examples node_example "$sources"/examples/*.mjs
 }
 
 # The last release's tests ---------------------------------------------------------------------------------------------
@@ -249,8 +266,6 @@ check_tests() {
     cp package.json Cargo.toml "$copy"
     for shared in bindings-node/node_modules bindings-python/python .build/{venv,zookeeper}; do ln -s "$PWD/$shared" "$copy/$shared"; done
     ln -s ../bindings-node "$copy/node_modules/zkcoord"
-    # Two files of 0.1.5 import a private module that has moved.
-    sed -i 's/_operations import mistakes/_interpreter import stack as mistakes/' "$copy"/bindings-python/tests/*.py
     tsc --project "$copy/bindings-node/test"
     mapfile -t python_tests < <(grep -s '^[^#]*\.py::' "$list")
     node_tests=$(grep -sEv '^#|::|^$' "$list" | paste -sd '|' || true)
@@ -271,14 +286,14 @@ check_languages() {
     local copy=$sources-languages program differences
     rm -rf "$copy"
     mkdir -p "$copy"/{.build,bindings-node,target/debug}
-    git archive "$release" .ci examples tests/{kit,languages} | tar -x -C "$copy"
-    # The kit of releases up to 0.1.5 had no limit on connections, and this test opens hundreds.
-    sed -i "s/String(SESSION_MS) }/String(SESSION_MS), maxClientCnxns: '0' }/" "$copy/tests/languages/outcomes.test.mjs"
+    git archive "$release" .ci docs/once.md examples tests/{kit,languages} | tar -x -C "$copy"
+    # 0.1.6 pauses the job, and expects a planned stop to give it its trigger back. Without the pause, all of its table holds.
+    sed -i '/await job.pause()/d' "$copy/tests/languages/endings.test.mjs"
     ln -s "$PWD"/{include,node_modules} "$copy"
     ln -s "$PWD/bindings-node/node_modules" "$copy/bindings-node"
     ln -s "$PWD/.build/venv" "$copy/.build"
     ln -s "$kit" "$libraries"/libzkcoord.so* "$copy/target/debug"
-    for program in candidate {outcomes,restart,stopping}/main; do
+    for program in candidate {endings,outcomes,restart,stopping}/main; do
         rust_compiles "$copy/tests/languages/$program.rs" -o "$copy/target/debug/${program%/*}-rust"
     done
     differences=$(grep -soP '^stopping\.test\.mjs::\K.*' "tests/distribution/releases/differences/$release.txt" | paste -sd '|' || true)
@@ -310,7 +325,7 @@ fi
 shopt -s nullglob
 for part in "${@:2}"; do
     ! declare -F "prepare_$part" >/dev/null || "prepare_$part"
-    for release in "${releases[@]}"; do
+    for release in "${checked[@]}"; do
         echo "--- $part of $release"
         sources=$(unpack "$release")
         "check_$part"

@@ -3,7 +3,7 @@
 #
 #     .ci/suites/rust.sh                  all of that, except the groups check and timed
 #     .ci/suites/rust.sh quick|slow       the part of that for `make test`, or the rest
-#     .ci/suites/rust.sh check            the random searches and the tests of scale, a few at a time
+#     .ci/suites/rust.sh check            the random searches and the tests of scale, a few at a time, for the full tier
 #     .ci/suites/rust.sh timed            the tests whose names begin with timed_, which need a quiet machine
 #     .ci/suites/rust.sh test FILTER...   the tests that these arguments of nextest select
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
@@ -28,10 +28,7 @@ examples=("$target"/debug/examples/{lock,counter,rate_limit,absent_keys})
 build --tests
 case ${1:-} in
 test) nextest . --run-ignored all "${@:2}" ;;
-check)
-    tier check "${long[@]}"
-    PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 check python3 .ci/tools/tiers.py
-    ;;
+check) tier check "${long[@]}" ;;
 timed)
     is_full || short=(-- --skip timed_long_)
     tier timed --run-ignored all "${short[@]}"
@@ -40,7 +37,11 @@ timed)
         tier haproxy --run-ignored all
     fi
     ;;
-slow) tier slow "${long[@]}" ;;
+slow)
+    .ci/setup.sh nextest
+    PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 check python3 .ci/tools/tiers.py
+    tier slow "${long[@]}"
+    ;;
 quick)
     if command -v cargo-nextest >/dev/null; then tier quick "${long[@]}"; else quick_without_nextest; fi
     run_examples "${examples[@]}"

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs the core under seeded faults on virtual time (tests/verification/simulation). Needs no server.
 #
-#     .ci/suites/simulation.sh                 the seeds that once failed, fixed seeds twice each, and clippy; more seeds in the full tier
+#     .ci/suites/simulation.sh                 the seeds that once failed, and fixed seeds; clippy and more seeds in the full tier
 #     .ci/suites/simulation.sh compare         compares the costs with costs.md
 #     .ci/suites/simulation.sh costs           rewrites costs.md
 #     .ci/suites/simulation.sh ARGUMENT...     the optimized simulator with these arguments; --help lists them
@@ -33,8 +33,8 @@ while read -r workload seed _; do
 done < <(grep -v '^#' seeds.txt)
 check simulate --seeds 15 --twice
 check simulate --from 15 --seeds 60
-check cargo clippy --quiet --locked --workspace --exclude zkcoord-seam --no-deps -- -D warnings
 if is_full; then
+    check cargo clippy --quiet --locked --workspace --exclude zkcoord-seam --no-deps -- -D warnings
     check ../../../.ci/suites/simulation.sh --workload once-year --seeds 1
     check ../../../.ci/suites/simulation.sh --from "${ZKCOORD_TEST_LONG_SEED}0000" --seeds 4000
 fi
