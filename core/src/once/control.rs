@@ -57,6 +57,11 @@ impl Control {
         self.attempts_of(run).is_some_and(|attempts| attempts.failed.is_some())
     }
 
+    /// Returns how many of the latest runs in a row have ended with a planned stop.
+    pub(super) fn stops(&self) -> u32 {
+        self.retries.map_or(0, |retries| retries.stops)
+    }
+
     pub(super) fn with_attempts(&self, attempts: Option<Attempts>) -> Control {
         Control { attempts, ..self.clone() }
     }
@@ -64,6 +69,15 @@ impl Control {
     /// Returns the state after an operator's trigger, which starts a new count of planned stops.
     pub(super) fn with_trigger(&self) -> Control {
         Control { is_triggered: true, retries: None, ..self.clone() }
+    }
+
+    /// Drops a trigger that a planned stop has given back, if the job is paused. The operator who stops a harmful run and pauses its
+    /// job, in either order, must not see it start on the next host.
+    pub(super) fn without_returned_trigger_if_paused(mut self) -> Control {
+        if let (Some(_), Some(retries)) = (&self.pause, &mut self.retries) {
+            self.is_triggered &= !std::mem::take(&mut retries.has_returned_trigger);
+        }
+        self
     }
 
     /// Returns the state after a run has succeeded. If the run gave its trigger back when it was told to stop, it uses that

@@ -1,16 +1,12 @@
 //! Decides what each end of a run means for its job. docs/once.md has the same table, and a test compares the two.
 //!
-//! A start is stored as if the run had already failed: the record is unfinished, and the attempt and the trigger are used. A process
-//! that dies therefore has nothing to write, and every other end corrects that state.
+//! A start is stored as if the run had already failed: the record is unfinished, the attempt and the trigger are used, and the series of
+//! planned stops is over. A process that dies therefore has nothing to write, and every other end corrects that state.
 
 use super::control::Control;
 use super::history::History;
 use super::record::{Progress, Record};
 use super::retries::Retries;
-
-/// How many planned stops of one run give its attempt and trigger back. A crash that closes its client looks like a planned stop, so
-/// without a limit it would repeat forever.
-const MAX_STOPS: u32 = 3;
 
 /// The data that is written when a run begins.
 #[derive(Clone, Debug)]
@@ -54,27 +50,25 @@ impl Start {
             End::Stop => return self.outcome(End::Failure, control),
             End::Withdrawal => (self.last.clone(), control.with_start_undone(before)),
         };
-        Outcome { record, control }
+        Outcome { record, control: control.without_returned_trigger_if_paused() }
     }
 
     /// Returns whether a planned stop differs from a failure for this run.
     pub(super) fn may_give_back(&self) -> bool {
         self.record.progress == Progress::Running
             && (self.control.attempts.is_some() || self.last_control.is_triggered)
-            && self.control.retries.is_none_or(|retries| retries.stops < MAX_STOPS)
     }
 
     fn given_back(&self, control: &Control) -> Control {
         let mut next = self.control.attempts.map_or(control.clone(), |own| control.without_attempt(own));
         // Leave a pending trigger as it is. If it is an operator's, it must outlast a success of this run.
         if !control.is_triggered {
-            let so_far = self.control.retries.unwrap_or_default();
             next.is_triggered = self.last_control.is_triggered;
             next.retries = Some(Retries {
                 run: self.record.began,
-                stops: so_far.stops + 1,
+                stops: self.last_control.stops().saturating_add(1),
                 has_returned_trigger: next.is_triggered,
-                ..so_far
+                ..self.control.retries.unwrap_or_default()
             });
         }
         next

@@ -34,9 +34,9 @@ impl Once {
         self.operator_op("paused", |nodes, is_sent| async move {
             let since = nodes.time().await?.unwrap_or_default();
             let pause = Pause { since, by: nodes.context.options().identity.to_string() };
-            let paused = |ObservedJob { control, .. }| Control {
-                pause: control.pause.or_else(|| Some(pause.clone())),
-                ..control
+            let paused = |ObservedJob { mut control, .. }| {
+                control.pause.get_or_insert_with(|| pause.clone());
+                control.without_returned_trigger_if_paused()
             };
             loop {
                 let changed = change_job(&nodes, &is_sent, paused).await;
@@ -74,7 +74,7 @@ impl Once {
     /// once; otherwise the next client that asks does. This does not wait for the run, and the schedule stays as it is.
     ///
     /// All triggers before that run starts count as one. A trigger during a run asks for another. A run that a planned
-    /// stop interrupts gives its trigger back, up to three times.
+    /// stop interrupts gives its trigger back, unless the job is paused.
     ///
     /// # Errors
     /// As for [`resume`](Once::resume).

@@ -117,8 +117,8 @@ impl Once {
     /// default there is no limit.
     ///
     /// After a failure, all hosts wait for 10 s, doubling up to 6 minutes. After the last attempt, the job is given up until its next
-    /// time, a [`trigger`](Once::trigger) or a [`forget`](Once::forget). A turn that is withdrawn is no attempt, nor are the first three
-    /// runs that a planned stop interrupts, such as closing the client.
+    /// time, a [`trigger`](Once::trigger) or a [`forget`](Once::forget). A turn that is withdrawn is no attempt, nor is a run that a
+    /// planned stop interrupts, such as closing the client. From the fourth such stop in a row, the hosts wait as after a failure.
     ///
     /// # Examples
     /// ```no_run

@@ -7,6 +7,7 @@
 //! - `serve` keeps the time itself, so it needs none of the allowances for a cron that starts the job early or late.
 //! - A trigger makes one run due, whatever else holds. Otherwise a pause stops all runs.
 //! - With a limit of attempts, a failed run is retried after a back-off, and after the last attempt not until the next time.
+//!   A long series of planned stops backs off too, even with a trigger that they gave back, but never gives the job up.
 
 use super::control::{Attempts, Control};
 use super::history::History;
@@ -20,6 +21,10 @@ use crate::util::time::Instant;
 /// The back-off after the first failed attempt and the maximum back-off, in milliseconds. Kubernetes Jobs use the same values.
 const FIRST_BACKOFF: i64 = 10_000;
 const MAX_BACKOFF: i64 = 360_000;
+
+/// How many planned stops in a row pass a run on without a back-off. A crash that closes its client looks like a planned stop, so
+/// later ones back off as failures do.
+const STOPS_WITHOUT_BACKOFF: u32 = 3;
 
 /// The options of one caller that decide whether it runs the job.
 #[derive(Clone, Debug)]
@@ -120,13 +125,16 @@ impl Policy {
         asked: i64,
         now: i64,
     ) -> Option<SkipReason> {
-        match self.attempts.zip(self.attempts_so_far(last, control, asked, now)) {
-            _ if control.is_triggered => None,
+        let counted = self.attempts.zip(self.attempts_so_far(last, control, asked, now));
+        let backs_off = counted.is_some_and(|(_, attempts)| now < retry_time(attempts, control, now));
+        match counted {
+            _ if control.is_triggered => {
+                (backs_off && control.stops() > STOPS_WITHOUT_BACKOFF).then_some(SkipReason::BackingOff)
+            }
             _ if control.pause.is_some() => Some(SkipReason::Paused),
             Some((limit, attempts)) if attempts.count >= limit => Some(SkipReason::GivenUp),
             _ if !is_due => Some(SkipReason::Done),
-            Some((_, attempts)) if now < retry_time(attempts, now) => Some(SkipReason::BackingOff),
-            _ => None,
+            _ => backs_off.then_some(SkipReason::BackingOff),
         }
     }
 
@@ -170,12 +178,9 @@ impl Policy {
         let count = count.saturating_add(1);
         let attempts = self.attempts.map(|limit| Attempts { run: record.began, count, limit, failed: None });
         let is_retry = last.is_some_and(|last| self.is_same_occurrence(last, control, asked, now));
-        // A trigger that was given back takes its count of stops into the next time, or it could keep a paused job running forever.
-        let so_far = control.retries.filter(|retries| is_retry || retries.has_returned_trigger);
-        let Retries { stops, triggered, .. } = so_far.unwrap_or_default();
-        let triggered = (control.is_triggered && self.rule.is_timed()).then_some(record.began).or(triggered);
-        let retries = Retries { run: record.began, stops, triggered, has_returned_trigger: false };
-        let retries = (stops > 0 || triggered.is_some()).then_some(retries);
+        let earlier = control.retries.filter(|_| is_retry).and_then(|retries| retries.triggered);
+        let triggered = (control.is_triggered && self.rule.is_timed()).then_some(record.began).or(earlier);
+        let retries = triggered.map(|_| Retries { run: record.began, triggered, ..Retries::default() });
         (record, Control { is_triggered: false, retries, ..control.with_attempts(attempts) })
     }
 
@@ -251,7 +256,8 @@ impl Policy {
         control: &Control,
         asked: i64,
     ) -> Option<i64> {
-        let retry = control.attempts.filter(|_| why == SkipReason::BackingOff).map(backoff_end);
+        let attempts = control.attempts.filter(|_| why == SkipReason::BackingOff);
+        let retry = attempts.and_then(|attempts| backoff_end(attempts, control));
         retry.into_iter().chain(self.next_call(last, asked)).min().filter(|_| why != SkipReason::Paused)
     }
 
@@ -285,14 +291,16 @@ fn earliest_call(next: i64, every: i64, last: &Record, control: &Control) -> i64
 
 /// Returns the earliest time for the next attempt. If the recorded failure lies far in the future, a wrong clock wrote it, and no
 /// back-off applies.
-pub(super) fn retry_time(attempts: Attempts, now: i64) -> i64 {
+pub(super) fn retry_time(attempts: Attempts, control: &Control, now: i64) -> i64 {
     let is_from_future = attempts.failed.unwrap_or(attempts.run) > now + MAX_CLOCK_DIFFERENCE;
-    if is_from_future || attempts.count == 0 { now } else { backoff_end(attempts) }
+    backoff_end(attempts, control).filter(|_| !is_from_future).unwrap_or(now)
 }
 
-fn backoff_end(attempts: Attempts) -> i64 {
-    let backoff = FIRST_BACKOFF.saturating_mul(2_i64.saturating_pow(attempts.count.saturating_sub(1)));
-    attempts.failed.unwrap_or(attempts.run).saturating_add(backoff.min(MAX_BACKOFF))
+/// Returns when the back-off after the last run ends, or `None` if there is none.
+fn backoff_end(attempts: Attempts, control: &Control) -> Option<i64> {
+    let failures = attempts.count.max(control.stops().saturating_sub(STOPS_WITHOUT_BACKOFF));
+    let backoff = FIRST_BACKOFF.saturating_mul(2_i64.saturating_pow(failures.checked_sub(1)?));
+    Some(attempts.failed.unwrap_or(attempts.run).saturating_add(backoff.min(MAX_BACKOFF)))
 }
 
 /// Returns the cutoff for a newly adopted schedule: its times up to the cutoff do not count as missed runs. Returns `None` if a

@@ -46,7 +46,7 @@ fn check_retries(data: &[u8]) -> Result<()> {
 fn check_control(data: &[u8]) -> Result<()> {
     let control = Control::decode("/a", data)?;
     assert_eq!(Control::decode("/a", &control.encode()).expect("read again"), control);
-    let _time = control.attempts.map(|attempts| super::policy::retry_time(attempts, NOW));
+    let _time = control.attempts.map(|attempts| super::policy::retry_time(attempts, &control, NOW));
     Ok(())
 }
 

@@ -12,7 +12,7 @@ use crate::format::{Format, Spelling};
 pub(super) struct Retries {
     /// The start time of the last attempt. The state is void once an earlier release, which does not update it, runs the job.
     pub(super) run: i64,
-    /// The number of planned stops that have given an attempt or a trigger back.
+    /// The number of planned stops in a row that have given an attempt or a trigger back.
     pub(super) stops: u32,
     /// The start time of the last attempt that used a trigger. Only a job with a schedule or a period needs it.
     pub(super) triggered: Option<i64>,

@@ -26,7 +26,7 @@ pub enum SkipReason {
     Done,
     /// The job is [paused](super::Once::pause).
     Paused,
-    /// The last run has failed, and the next of its [attempts](super::Once::attempts) is not due yet.
+    /// The last run has failed or ended a long series of planned stops, and the next of its [attempts](super::Once::attempts) is not due yet.
     BackingOff,
     /// All [attempts](super::Once::attempts) have failed.
     GivenUp,

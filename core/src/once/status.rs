@@ -162,7 +162,7 @@ impl JobStatus {
         let next = policy.rule.next(last).map(|(time, _)| time);
         if !self.running && next.is_none_or(|time| now < time) {
             self.given_up = attempts.count >= policy.attempts.unwrap_or(attempts.limit);
-            let retry = if self.given_up { i64::MAX } else { retry_time(attempts, now) };
+            let retry = if self.given_up { i64::MAX } else { retry_time(attempts, control, now) };
             if !policy.is_too_late(control, now) {
                 self.next_due = next.map(|time| system_time(time.min(retry)));
             }

@@ -260,15 +260,15 @@ fn stop(sandbox: &Sandbox, job: impl Fn(&Client) -> Once) {
 }
 
 #[test]
-fn the_fourth_planned_stop_uses_its_attempt_and_the_count_leaves_no_node() {
+fn the_fourth_planned_stop_backs_off_without_an_attempt_and_the_count_leaves_no_node() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let job = |client: &Client, key| client.once("/job").key(key).attempts(1);
-    for attempts in [0, 0, 0, 1] {
+    for _ in 0..4 {
         stop(&sandbox, |client| job(client, "swept"));
-        assert_eq!(status(&job(&client, "swept")).attempts, attempts);
+        assert_eq!(status(&job(&client, "swept")).attempts, 0);
     }
-    assert_eq!(skipped(&job(&client, "swept")), SkipReason::GivenUp);
+    assert_eq!(skipped(&job(&client, "swept")), SkipReason::BackingOff);
     assert_eq!(client.inspect_all("/job", Depth::All).wait().unwrap().len(), 1);
     assert!(eventually(TIMEOUT, || {
         client.sweep("/job", SweepOptions::new().once_older_than(Duration::ZERO)).wait().unwrap();
@@ -285,6 +285,24 @@ fn the_fourth_planned_stop_uses_its_attempt_and_the_count_leaves_no_node() {
 }
 
 #[test]
+fn a_paused_job_does_not_get_its_trigger_back_whether_the_pause_or_the_stop_comes_first() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job");
+    run(&job).succeed().wait().unwrap();
+    job.trigger().wait().unwrap();
+    stop(&sandbox, |client| client.once("/job"));
+    assert!(status(&job).triggered);
+    job.pause().wait().unwrap();
+    assert_eq!((status(&job).triggered, skipped(&job)), (false, SkipReason::Paused));
+
+    job.trigger().wait().unwrap();
+    // Pausing again keeps an operator's trigger.
+    job.pause().wait().unwrap();
+    stop(&sandbox, |client| client.once("/job"));
+    assert_eq!((status(&job).triggered, skipped(&job)), (false, SkipReason::Paused));
+}
+
+#[test]
 fn a_run_that_succeeds_after_it_was_told_to_stop_uses_its_own_trigger_but_no_new_one() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
@@ -295,7 +313,6 @@ fn a_run_that_succeeds_after_it_was_told_to_stop_uses_its_own_trigger_but_no_new
             let running = run(&job);
             running.note_planned_stop();
             assert!(eventually(TIMEOUT, || status(&job).triggered));
-            job.pause().wait().unwrap();
             if is_triggered_again {
                 job.trigger().wait().unwrap();
             }

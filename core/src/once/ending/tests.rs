@@ -153,7 +153,7 @@ fn each_end_has_one_outcome_with_every_kind_option_and_state() {
             let counts = is_recorded || (has_failed && job.counted == Counted::Start);
             let used = u32::from(job.policy.attempts.is_some() && !gives_back);
             let attempts = if counts { 0 } else { old.attempts + used };
-            let triggered = old.triggered && gives_back && !counts;
+            let triggered = old.triggered && gives_back && !counts && !(old.paused && ends == [Stop]);
             assert_eq!(
                 (new.attempts, new.triggered, new.paused),
                 (attempts, triggered, old.paused),
@@ -181,24 +181,41 @@ fn each_end_has_one_outcome_with_every_kind_option_and_state() {
     }
 }
 
-#[test]
-fn the_fourth_stop_is_a_failure_until_the_next_time_or_trigger() {
-    for (mut job, time) in Job::in_all_states().into_iter().filter(|(job, _)| job.counted == Counted::Success)
-    {
-        let state = |job: &Job| (job.status(time).attempts, job.control.is_triggered);
-        let before = state(&job);
-        for stop in 0..3 {
-            assert_eq!((job.run(time + stop, &[End::Stop]), state(&job)), (Ok(0), before), "{job:?}");
-        }
-        assert_eq!(job.run(time + 3, &[End::Stop]), Ok(0));
-        assert_eq!(state(&job), (before.0 + u32::from(job.policy.attempts.is_some()), false), "{job:?}");
+/// Returns the jobs and states in which a planned stop passes the run on to the next host.
+fn resumable() -> impl Iterator<Item = (Job, i64)> {
+    let states = Job::in_all_states().into_iter();
+    states.filter(|(job, _)| job.counted == Counted::Success && job.control.pause.is_none())
+}
 
-        let mut again = Job { control: job.control.with_trigger(), ..job.clone() };
-        assert_eq!((again.run(time + 4, &[End::Stop]), again.control.is_triggered), (Ok(0), true));
-        job.control.pause = None;
-        if job.policy.rule.is_timed() {
-            assert_eq!((job.run(DAY, &[End::Stop]), job.status(DAY).attempts), (Ok(DAY), 0), "{job:?}");
+#[test]
+fn stops_use_no_attempt_and_back_off_from_the_fourth_in_a_row() {
+    for (mut job, mut time) in resumable() {
+        let state = |job: &Job| (job.status(0).attempts, job.control.is_triggered);
+        let before = state(&job);
+        for seconds in [0, 0, 0, 10, 20, 40, 80, 160, 320, 360, 360] {
+            assert_eq!((job.run(time, &[End::Stop]), state(&job)), (Ok(0), before), "{job:?}");
+            if job.policy.attempts.is_some() && seconds > 0 {
+                time += seconds * 1000;
+                assert_eq!(job.run(time - 1, &[]), Err(SkipReason::BackingOff), "{job:?}");
+            } else {
+                time += 1;
+            }
         }
+        let mut triggered = Job { control: job.control.with_trigger(), ..job.clone() };
+        assert_eq!(triggered.run(time - 1, &[End::Stop]), Ok(0), "{job:?}");
+        assert_eq!(triggered.control.stops(), 1, "{job:?}");
+        assert_eq!((job.run(time, &[End::Failure]), job.control.stops()), (Ok(0), 0), "{job:?}");
+    }
+}
+
+#[test]
+fn a_pause_drops_a_trigger_that_was_given_back_even_if_the_next_turn_is_withdrawn() {
+    for (mut job, time) in resumable() {
+        assert_eq!(job.run(time, &[End::Stop]), Ok(0));
+        let unused = job.start(time + 1).unwrap();
+        job.control.pause = Some(Pause { since: 0, by: "ops".into() });
+        job.end(&unused, End::Withdrawal);
+        assert_eq!(job.run(time + 2, &[]), Err(SkipReason::Paused), "{job:?}");
     }
 }
 
@@ -243,6 +260,6 @@ fn a_cron_that_is_always_early_keeps_its_nights_through_triggers() {
 fn one_trigger_does_not_keep_a_paused_job_running_if_it_is_stopped_every_night() {
     for (mut job, _) in Job::in_all_states().into_iter().filter(|(job, _)| job.control.pause.is_some()) {
         let runs = (1..9).filter(|night| job.run(night * DAY, &[End::Stop]).is_ok()).count();
-        assert_eq!(runs, if job.counted == Counted::Start { 1 } else { 4 }, "{job:?}");
+        assert_eq!(runs, 1, "{job:?}");
     }
 }

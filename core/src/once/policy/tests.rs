@@ -71,8 +71,10 @@ fn attempts_back_off_and_end_until_the_next_time() {
 
 #[test]
 fn the_back_off_doubles_up_to_six_minutes_and_ignores_a_wrong_clock() {
-    let after =
-        |count, failed| retry_time(Attempts { run: 0, count, limit: 9, failed: Some(failed) }, 0) / SECOND;
+    let after = |count, failed| {
+        retry_time(Attempts { run: 0, count, limit: 9, failed: Some(failed) }, &Control::default(), 0)
+            / SECOND
+    };
     assert_eq!([0, 1, 2, 6, 7, u32::MAX].map(|count| after(count, 0)), [0, 10, 20, 320, 360, 360]);
     assert_eq!([SECOND, 2 * HOUR].map(|failed| after(1, failed)), [11, 0]);
 }

@@ -246,17 +246,18 @@ impl ControlledJobs {
 
     fn check_stops(&self, starts: &[Start]) {
         let (runs, controls) = (self.runs.lock(), self.past("record.control"));
-        for (index, run) in runs.iter().enumerate().filter(|(_, run)| run.is_stopped_calmly) {
+        for run in runs.iter().filter(|run| run.is_stopped_calmly) {
             let (earlier, later) = starts.split_at(starts.partition_point(|it| it.commit.time <= run.began));
-            let since = earlier.iter().rfind(|it| it.has_succeeded).map_or(0, |it| it.commit.time);
-            let stops = runs[..index].iter().filter(|it| it.began >= since && it.may_be_stopped()).count();
-            if let Some(start) =
-                earlier.last().filter(|it| stops < 3 && !it.has_succeeded && self.has_used_trigger(it))
-            {
-                let is_pending = controls.last().is_some_and(|(_, control)| control.contains(";triggered"));
-                let survives = later.first().map_or(is_pending, |next| self.has_used_trigger(next));
-                check!(TriggeredRunSurvivesAStop, survives, "{start:?}");
-            }
+            let Some(start) = earlier.last().filter(|it| !it.has_succeeded && self.has_used_trigger(it))
+            else {
+                continue;
+            };
+            let until_next = start.commit.zxid..=later.first().map_or(i64::MAX, |next| next.commit.zxid);
+            let mut since = controls.iter().filter(|(commit, _)| until_next.contains(&commit.zxid));
+            let is_pending = controls.last().is_some_and(|(_, control)| control.contains(";triggered"));
+            let survives = later.first().map_or(is_pending, |next| self.has_used_trigger(next));
+            let was_paused = since.any(|(_, control)| control.contains(";paused"));
+            check!(TriggeredRunSurvivesAStop, survives || was_paused, "{start:?}");
         }
     }
 
@@ -308,12 +309,12 @@ impl ControlledJobs {
             if is_triggered && !plan.faults.contains(&Kind::OffsetClock) {
                 check!(TriggerCostsNoScheduledRun, start.due <= start.began, "{start:?} has a time to come");
             }
-            check!(NoStartWhilePaused, !is_paused || is_triggered, "{start:?}");
+            check!(NoStartWhilePaused, !is_paused || trigger.is_some(), "{start:?}");
             check!(TriggerIsNotDoubled, !is_done || is_triggered, "{start:?} after {last:?}");
             check!(AttemptsAreLimited, !is_given_up || is_triggered, "{start:?} after {failures} failures");
             check!(AttemptsBackOff, !is_early || is_triggered, "{start:?} after {last:?}");
             if let Some(used) =
-                trigger.filter(|_| !is_returned && (is_paused || is_done || is_given_up || is_early))
+                trigger.filter(|_| is_paused || (!is_returned && (is_done || is_given_up || is_early)))
             {
                 triggers.remove(used);
             }
@@ -345,13 +346,18 @@ impl ControlledJobs {
             if was_pending && !is_pending {
                 let is_start =
                     withdrawn.contains(&commit) || starts.iter().any(|start| start.commit == commit);
-                // A success uses the trigger that its own run gave back, unless an operator has asked for another run.
-                let is_own = run.filter(|run| run.has_succeeded && returned.is_some()).is_some_and(|run| {
+                // A success or a pause removes a trigger that was given back, unless an operator has asked for another run.
+                let may_remove = |run: &&Start| run.has_succeeded || control.contains(";paused");
+                let is_returned = run.filter(may_remove).filter(|_| returned.is_some()).is_some_and(|run| {
                     self.triggers()
                         .iter()
                         .all(|it| it.began <= run.commit.time || it.acknowledged >= commit.time)
                 });
-                check!(TriggerIsNotLost, is_start || is_own, "{commit:?} has removed it without a start");
+                check!(
+                    TriggerIsNotLost,
+                    is_start || is_returned,
+                    "{commit:?} has removed it without a start"
+                );
             }
         }
         for call in self.triggers().iter().filter(|it| it.acknowledged != NEVER) {
@@ -410,7 +416,10 @@ impl Workload for ControlledJobs {
             if self.serving.lock().iter().any(|host| host.is_alive()) {
                 let control =
                     self.past("record.control").pop().map(|(_, control)| control).unwrap_or_default();
-                check!(TriggerWakesAReplica, !control.contains(";triggered"), "{control}");
+                // A trigger that a long series of stops has given back waits for the back-off.
+                let retries = self.past("record.retries").pop().map(|(_, it)| it).unwrap_or_default();
+                let stops = retries.split(' ').nth(3).map_or(0, |stops| stops.parse().expect("a number"));
+                check!(TriggerWakesAReplica, !control.contains(";triggered") || stops > 3_u32, "{control}");
             }
         })
     }
