@@ -29,7 +29,7 @@ PROGRAMS = {
     "takes": "await started; stty -echo < /dev/tty; : > taken; cat",
     "later": ': > started; await taken; exec "$@"',
     "finish": "echo > fifo",
-    "traps": 'trap "exit $1" INT; echo "<<working>>"; while :; do sleep 0.02; done',
+    "traps": 'trap "sleep ${2:-0}; exit $1" INT; echo "<<working>>"; while :; do sleep 0.02; done',
     # Waits until the command and its wrapper are both stopped.
     "stopped": 'for p in $(cat pids); do until grep -q "^State:.T" /proc/$p/status; do sleep 0.02; done; '
     "done; say stopped",
@@ -165,6 +165,19 @@ TABLE = [
         "sh -c '$W env PS1=\\<\\<inner\\>\\> sh -i; say next'",
         "inner, inner, next, $?=0",
         (("inner", CTRL_C), ("inner", "exit 0\n")),
+    ),
+    Row(
+        "old Ctrl-C in an interactive shell that fails",
+        "sh -c '$W env PS1=\\<\\<inner\\>\\> sh -i; say $?'",
+        "inner, inner, inner, 130, $?=0",
+        # zkcoord learns of the key within a tenth of a second, and only later input counts.
+        (("inner", CTRL_C), ("inner", "sleep 2\n"), ("inner", "exit 130\n")),
+    ),
+    Row(
+        "Ctrl-C after a prompt, slow cleanup",
+        "sh -c '$W sh -c \"ask; exec traps 1 2\"; say next'",
+        "ready, got yes, working, $?=130",
+        (ANSWER, *INTERRUPT),
     ),
     Row("timeout sends SIGINT", "sh -c '$W timeout -s INT 0.2 sleep 60; say $?'", "124, $?=0"),
     Row("timeout in a pipeline", "$W timeout -s INT 0.2 sleep 60 | (cat; say complete)", "complete, $?=0"),
@@ -303,6 +316,8 @@ SHORT = {
     "Ctrl-C in bash",
     "Ctrl-C after &",
     "Ctrl-C, own exit code",
+    "old Ctrl-C in an interactive shell that fails",
+    "Ctrl-C after a prompt, slow cleanup",
     "timeout sends SIGINT",
     "environment",
     "ignored and blocked signals",

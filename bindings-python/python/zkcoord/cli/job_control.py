@@ -8,7 +8,8 @@ and the rest of a pipeline. Only one of the two groups can be in the terminal's 
 2. A group that uses the terminal from the background gets SIGTTIN or SIGTTOU. If the other group has the foreground,
    they swap, and the stopped processes continue.
 3. Any other stop applies to both groups. The command always stops first, because the lock lapses while we are stopped.
-4. If the command gets Ctrl-C in place of our group, ``keyboard.py`` relays it.
+4. If the command gets Ctrl-C in place of our group and ends because of it, ``keyboard.py`` relays it. A command that
+   reads more input afterwards has handled the key, as a shell does. A timer could not tell that from a slow cleanup.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ from contextlib import suppress
 from zkcoord.cli import keyboard
 from zkcoord.cli.process_group import JOB_CONTROL_STOPS, ProcessGroup
 from zkcoord.cli.signal_monitor import FROM_PROCESS, SignalMonitor
-from zkcoord.cli.terminal import Terminal
+from zkcoord.cli.terminal import InputMark, Terminal
 from zkcoord.cli.wakeups import Wakeups
 
 _KEYS: set[int] = {signal.SIGINT, signal.SIGQUIT}
@@ -35,7 +36,7 @@ class JobControl:
     """The foreground and the stops of one command. Make it before the command starts.
 
     Attributes:
-        was_interrupted: ``True`` if the terminal has sent SIGINT or SIGQUIT straight to the command.
+        was_interrupted: ``True`` after :meth:`finish` if the terminal's SIGINT or SIGQUIT has ended the command.
     """
 
     def __init__(self, terminal: Terminal, wakeups: Wakeups) -> None:
@@ -46,6 +47,7 @@ class JobControl:
         self._prefers_command = True
         self._forwarded: set[int] = set()
         self._sent_by_processes: set[int] = set()
+        self._pressed: dict[int, InputMark] = {}
         # The stop signals that we and the monitor have received since the job last continued.
         self._own_stop: int | None = None
         self._reported_stop: int | None = None
@@ -118,8 +120,12 @@ class JobControl:
         group.signal(signal.SIGCONT)
 
     def finish(self, group: ProcessGroup) -> None:
-        """Takes the foreground back, and continues the processes that have just been stopped for lack of it."""
+        """Performs step 4, takes the foreground back, and continues the processes that have stopped for lack of it."""
         self._read_reports(group)
+        for key, since in self._pressed.items():
+            if group.code == -key or not since.was_read():
+                self.was_interrupted = True
+                keyboard.relay_at_exit(key)
         has_foreground = self._terminal.pass_foreground(group.id, self._own_group)
         if has_foreground and _TERMINAL_ACCESS.intersection(self._wakeups.wait(0)):
             os.killpg(self._own_group, signal.SIGCONT)
@@ -149,8 +155,7 @@ class JobControl:
                     # After `&` in a script, the key is meant for the script alone, and the command runs on.
                     os.killpg(self._own_group, key)
                 else:
-                    self.was_interrupted = True
-                    keyboard.relay_at_exit(key)
+                    self._pressed[key] = InputMark()
 
 
 def _shares_group_with_parent() -> bool:

@@ -37,3 +37,26 @@ class Terminal:
         """Closes the terminal."""
         if self._file is not None:
             os.close(self._file)
+
+
+class InputMark:
+    """Tells by its access time whether the terminal at standard input has been read since this was made."""
+
+    def __init__(self) -> None:
+        # Linux updates that time only in steps of 8 s. Setting it back by one step makes the very next read show.
+        with suppress(OSError):  # the terminal belongs to another user
+            if os.isatty(0):
+                found = os.stat(0)
+                os.utime(0, ns=(found.st_atime_ns - 8 * 10**9, found.st_mtime_ns))
+        self._accessed = _access_time()
+
+    def was_read(self) -> bool:
+        """Returns ``True`` if any process has read input since then."""
+        return _access_time() > self._accessed
+
+
+def _access_time() -> int:
+    with suppress(OSError):  # the terminal has hung up
+        if os.isatty(0):
+            return os.stat(0).st_atime_ns
+    return 0
