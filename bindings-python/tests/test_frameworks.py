@@ -226,12 +226,41 @@ def test_a_django_command_writes_the_report_once(
 ) -> None:
     from django.core.management import call_command
 
-    command, printed = load("BaseCommand")["Command"], io.StringIO()
+    command, printed = load("has written the report")["Command"], io.StringIO()
     for _host in range(2):
         call_command(command(), stdout=printed)
     assert written == ["report"]
     assert printed.getvalue().endswith(" has written the report\n")
     assert_is_due_tonight(client)
+
+
+def test_a_served_django_job_outlives_its_database_connection(sandbox, client, tmp_path) -> None:
+    project = f"""
+        import django
+        from django.conf import settings
+        from django.core.management import call_command
+        from django.db import connection
+
+        database = dict(ENGINE="django.db.backends.sqlite3", NAME={str(tmp_path / "db")!r})
+        settings.configure(ZKCOORD_HOSTS=hosts, DATABASES=dict(default=database))
+        django.setup()
+
+        def write_report():
+            connection.cursor().execute("select 1")
+            connection.connection.close()  # behind Django's back, as a database does when it restarts
+            print("written", flush=True)
+
+        exec({recipe("python", "close_old_connections")!r})
+        call_command(Command())
+    """
+    service, job = sandbox.run_python(project), client.once("/jobs/report")
+    assert eventually(lambda: job.status().next_due is not None)
+    for _run in range(2):
+        job.trigger()
+        assert service.stdout.readline() == "written\n"
+    service.terminate()
+    assert (service.communicate(timeout=TIMEOUT), service.returncode) == (("", ""), 0)
+    assert job.status().last_failure is None
 
 
 def test_fastapi_leads_and_locks(
