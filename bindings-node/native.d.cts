@@ -467,8 +467,8 @@ export declare class Work {
   get shard(): number
   /** Core's `Work::start`. */
   start(owner: number): boolean
-  /** Core's `Work::complete`. Without an error, the function has returned. */
-  complete(error: string | undefined | null, isInterruption: boolean): 'continue' | 'report' | 'return' | 'raise'
+  /** Core's `Work::complete_unlogged`. Without an error, the function has returned. */
+  complete(error: string | undefined | null, isInterruption: boolean): ['continue' | 'report' | 'return' | 'raise', string | null]
 }
 
 /** Core's `Access`. */

@@ -12,6 +12,8 @@ export interface LogMessage {
   level: 'error' | 'warn' | 'info' | 'debug'
   /** The line, without a time. Never contains a secret. */
   message: string
+  /** The exception, if the line reports that the function of a leader, a shard or a served job has thrown one. */
+  error?: unknown
 }
 
 const lines = channel('zkcoord')
@@ -28,10 +30,19 @@ export function publishLog(): void {
   isStarted = true
   native.onLog(
     listen((text) => {
-      const [level, message] = [text.slice(0, text.indexOf(' ')), text.slice(text.indexOf(' ') + 1)]
-      print('%s: %s', level, message)
-      // A subscriber that throws does not stop the others: Node reports its exception as uncaught.
-      if (lines.hasSubscribers) lines.publish({ level, message })
+      const space = text.indexOf(' ')
+      publish({ level: text.slice(0, space) as LogMessage['level'], message: text.slice(space + 1) })
     }),
   )
+}
+
+/**
+ * Publishes one message in this thread.
+ *
+ * @internal
+ */
+export function publish(line: LogMessage): void {
+  print('%s: %s', line.level, line.message)
+  // A subscriber that throws does not stop the others: Node reports its exception as uncaught.
+  if (lines.hasSubscribers) lines.publish(line)
 }

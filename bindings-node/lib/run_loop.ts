@@ -6,6 +6,7 @@ import * as check from './arguments.js'
 import { ClosedError, LockLostError } from './error.js'
 import { inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
+import { publish } from './log.js'
 import { settle } from './op.js'
 import { newOwner } from './owner.js'
 
@@ -62,9 +63,9 @@ export async function drive<T>(
     try {
       const running = inFunctionScope(owner, () => fn(work.shard, guard)).finally(() => guard.unwatch())
       const result = check.finished('fn', await running)
-      if (work.complete(null, false) === 'return') end ??= { result }
+      if (complete(work, [null, false]) === 'return') end ??= { result }
     } catch (error) {
-      const verdict = work.complete(...describe(error, signal))
+      const verdict = complete(work, describe(error, signal), { error })
       if (verdict === 'raise') throw error
       if (verdict === 'report') await onError?.(work.shard, error)
     }
@@ -96,6 +97,13 @@ export async function drive<T>(
   const outcome = end ?? stop ?? { result: null }
   if ('error' in outcome) throw outcome.error
   return outcome.result
+}
+
+/** Reports how a function ended, and returns the verdict. Logs a failure along with what was thrown, for error trackers. */
+function complete(work: Work, outcome: Parameters<Work['complete']>, thrown?: { error: unknown }) {
+  const [verdict, message] = work.complete(...outcome)
+  if (message !== null) publish({ level: 'error', message, ...thrown })
+  return verdict
 }
 
 /** Returns the text of an error and of its causes, among which the core looks for an outage. */

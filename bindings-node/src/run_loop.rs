@@ -44,16 +44,18 @@ impl Work {
         self.0.start(owner as u64)
     }
 
-    /// Core's `Work::complete`. Without an error, the function has returned.
-    #[napi(catch_unwind, ts_return_type = "'continue' | 'report' | 'return' | 'raise'")]
-    pub fn complete(&self, error: Option<String>, is_interruption: bool) -> &'static str {
+    /// Core's `Work::complete_unlogged`. Without an error, the function has returned.
+    #[napi(catch_unwind, ts_return_type = "['continue' | 'report' | 'return' | 'raise', string | null]")]
+    pub fn complete(&self, error: Option<String>, is_interruption: bool) -> (&'static str, Option<String>) {
         let failure = if is_interruption { WorkOutcome::Interrupted } else { WorkOutcome::Failed };
-        match self.0.complete(error.map_or(WorkOutcome::Returned, failure)) {
+        let (verdict, line) = self.0.complete_unlogged(error.map_or(WorkOutcome::Returned, failure));
+        let verdict = match verdict {
             Verdict::Continue => "continue",
             Verdict::Report => "report",
             Verdict::Return => "return",
             Verdict::Raise => "raise",
-        }
+        };
+        (verdict, line)
     }
 }
 

@@ -26,6 +26,27 @@ scenario('the log is published on the diagnostics channel zkcoord', async ({ cli
   }
 })
 
+scenario('every loop logs a failure once, as an error with what was thrown', async ({ client }) => {
+  const own = await client()
+  const messages: LogMessage[] = []
+  const listener = (message: unknown) => void messages.push(message as LogMessage)
+  const thrown = new Error('no customer')
+  const fail = () => Promise.reject(thrown)
+  subscribe('zkcoord', listener)
+  try {
+    await assert.rejects(own.once('/job', { every: 3_600_000 }).serve(fail, { onError: fail }))
+    await assert.rejects(own.election('/leader').run(fail))
+    await assert.rejects(own.shards('/shards', { count: 1 }).run(fail))
+  } finally {
+    unsubscribe('zkcoord', listener)
+  }
+  const failures = messages.filter(({ message }) => message.includes('no customer'))
+  assert.deepEqual(
+    failures.map(({ level, error }) => [level, error === thrown]),
+    Array.from({ length: 3 }, () => ['error', true]),
+  )
+})
+
 scenario('NODE_DEBUG=zkcoord prints the log', async ({ hosts, observer, chroot }) => {
   const program = `
     const guard = await mutex.acquire()

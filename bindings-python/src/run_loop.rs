@@ -45,19 +45,21 @@ impl Work {
         self.core.start(owner)
     }
 
-    fn complete(&self, outcome: &str, error: String) -> &'static str {
+    fn complete(&self, outcome: &str, error: String) -> (&'static str, Option<String>) {
         let outcome = match outcome {
             "returned" => WorkOutcome::Returned,
             "interrupted" => WorkOutcome::Interrupted(error),
             "failed" => WorkOutcome::Failed(error),
             _ => WorkOutcome::Aborted,
         };
-        match self.core.complete(outcome) {
+        let (verdict, failure) = self.core.complete_unlogged(outcome);
+        let verdict = match verdict {
             Verdict::Continue => "continue",
             Verdict::Report => "report",
             Verdict::Return => "return",
             Verdict::Raise => "raise",
-        }
+        };
+        (verdict, failure)
     }
 }
 

@@ -51,6 +51,39 @@ def test_a_failure_is_logged_and_retried_until_the_handler_raises(client, caplog
     assert eventually(lambda: caplog.text.count("a job failed") == 2)
 
 
+def test_every_loop_logs_a_failure_once_as_an_error_with_its_exception(client, caplog):
+    def fail(*_):
+        raise KeyError("customer")
+
+    def give_up(*arguments):
+        raise arguments[-1]
+
+    job, election, shards = client.once("/job", every=3600), client.election("/e"), client.shards("/s", 1)
+    for loop in (job.serve, election.run, shards.run):
+        caplog.clear()
+        with pytest.raises(KeyError) as caught:
+            loop(fail, on_error=give_up)
+        logged = [(it.levelname, it.exc_info[1]) for it in caplog.records if "customer" in it.getMessage()]
+        assert logged == [("ERROR", caught.value)]
+
+
+@pytest.mark.parametrize(
+    "setup", ["", "logging.basicConfig()", "logging.basicConfig(level=logging.CRITICAL)"]
+)
+def test_stderr_shows_the_traceback_of_a_failed_job_once(sandbox, setup):
+    program = f"""
+        import logging
+        {setup}
+        job = zkcoord.connect(hosts).once("/job", every=3600)
+        def write_report(guard):
+            job.leave()
+            raise KeyError("customer")
+        job.serve(write_report)
+    """
+    _, stderr = sandbox.run_python(program).communicate(timeout=TIMEOUT)
+    assert stderr.count("in write_report") == 1, stderr
+
+
 def test_a_job_that_exits_with_0_has_succeeded(client):
     job = client.once("/job", every=3600)
     with pytest.raises(SystemExit):

@@ -75,8 +75,8 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             fn: The job, which runs on this thread and should stop when ``guard.lost`` is set. If it raises, the
                 error is logged, and the run is retried after 1 to 30 seconds, or as ``attempts`` allows, except
                 with ``on="start"``.
-            on_error: Gets each exception of ``fn``, which otherwise goes to stderr. If the handler raises, so does
-                this method.
+            on_error: Gets each exception of ``fn``. Without it, a program that has not configured ``logging`` gets
+                the traceback on stderr. If the handler raises, so does this method.
 
         Raises:
             InvalidArgument: The job has neither ``schedule`` nor ``every``, or ``fn`` is not a plain function.

@@ -9,6 +9,7 @@ use crate::op::{AcquireOptions, Op, Outcome};
 use crate::runtime::Subscription;
 use crate::stats::{Estimate, WaitStats};
 use crate::values::Value;
+use crate::work::{Verdict, Work, WorkOutcome};
 
 #[doc(hidden)]
 impl Client {
@@ -38,6 +39,16 @@ impl<T: Send + 'static> Op<T> {
     /// operation or pass it a callback. Event loops use it to avoid a detour through the runtime's thread.
     pub fn known_outcome(&mut self) -> Option<Outcome<T>> {
         self.outcome_now()
+    }
+}
+
+#[doc(hidden)]
+impl Work {
+    /// Like [`complete`](Work::complete), but returns the log's line about a failure instead of logging it. A binding logs that
+    /// line as an error along with the exception, which is what error trackers collect.
+    pub fn complete_unlogged(&self, outcome: WorkOutcome) -> (Verdict, Option<String>) {
+        let mut line = None;
+        (self.complete_with(outcome, false, |failure| line = Some(failure.line())), line)
     }
 }
 

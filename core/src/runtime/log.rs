@@ -183,7 +183,7 @@ impl Sink {
 }
 
 /// Escapes the characters with which a user's text could forge a line, or control a terminal.
-fn escaped(line: &str) -> String {
+pub(crate) fn escaped(line: &str) -> String {
     let mut escaped = String::with_capacity(line.len());
     for c in line.chars() {
         // Besides control characters, escape Unicode's line separators and bidirectional controls.

@@ -12,7 +12,7 @@ use crate::context::Context;
 use crate::locks::Guard;
 use crate::locks::held::hold::{Attachment, Hold};
 use crate::op::Op;
-use crate::runtime::{OutageErrors, ProcessBound, callback};
+use crate::runtime::{OutageErrors, ProcessBound, callback, log};
 use crate::session::{Loss, TrackedNode};
 use crate::util::debug::debug_fields;
 use crate::util::stderr;
@@ -72,6 +72,24 @@ pub(super) struct Call {
     pub(super) offered: Instant,
     pub(super) outage_errors: Arc<OutageErrors>,
     pub(super) has_failed: oneshot::Sender<bool>,
+}
+
+/// The failure of a function, as the log describes it.
+pub(crate) struct Failure<'a> {
+    node: &'a str,
+    message: &'static str,
+    error: String,
+}
+
+impl Failure<'_> {
+    pub(super) fn warn(&self) {
+        tracing::warn!(node = self.node, error = ?self.error, "{}", self.message);
+    }
+
+    /// Returns the line that [`warn`](Failure::warn) would pass to the log's callback.
+    pub(crate) fn line(&self) -> String {
+        log::escaped(&format!("{} node={} error={:?}", self.message, self.node, self.error))
+    }
 }
 
 impl Call {
@@ -139,7 +157,7 @@ impl Call {
         }
     }
 
-    fn report_failure(&self, outcome: &WorkOutcome, verdict: Verdict, at_end: Circumstances) {
+    fn failure(&self, outcome: &WorkOutcome, verdict: Verdict, at_end: Circumstances) -> Failure<'_> {
         let error: String = match outcome {
             WorkOutcome::Failed(error) | WorkOutcome::Interrupted(error) => {
                 error.chars().take(MAX_LOGGED_CHARS).collect()
@@ -154,11 +172,7 @@ impl Call {
             }
             _ => "a function failed and will be retried",
         };
-        let node = &**self.hold.held_node().node();
-        tracing::warn!(node, ?error, "{message}");
-        if verdict == Verdict::Continue {
-            stderr::print(node, &format!("{message}: {error:?}"));
-        }
+        Failure { node: self.hold.held_node().node(), message, error }
     }
 }
 
@@ -204,7 +218,7 @@ impl Work {
     /// Reports how the function ended, releases the lock in the background, and returns what follows. Only the first call has an
     /// effect; later ones return [`Verdict::Continue`]. In a child of fork() the loop is over, and the verdict ends it.
     pub fn complete(&self, outcome: WorkOutcome) -> Verdict {
-        self.complete_with(outcome, false)
+        self.complete_with(outcome, false, |failure| failure.warn())
     }
 
     /// Notes that the function is cancelled along with its loop. Does nothing if the work is complete.
@@ -224,8 +238,13 @@ impl Work {
     }
 
     /// Like [`complete`](Work::complete). Set `may_be_loss` if the function's error may stem from a lost lock or an outage. The
-    /// error is then reported, but does not end the loop.
-    pub(super) fn complete_with(&self, outcome: WorkOutcome, may_be_loss: bool) -> Verdict {
+    /// error is then reported, but does not end the loop. `log` is called if the function has failed.
+    pub(crate) fn complete_with(
+        &self,
+        outcome: WorkOutcome,
+        may_be_loss: bool,
+        log: impl FnOnce(&Failure<'_>),
+    ) -> Verdict {
         let Ok(slot) = self.call.get() else {
             return if outcome == WorkOutcome::Returned { Verdict::Return } else { Verdict::Raise };
         };
@@ -236,7 +255,11 @@ impl Work {
         let Ruling { verdict, has_failed } =
             Ruling::of(call.control.recipe, call.control.on_error, &outcome, at_end);
         if has_failed {
-            call.report_failure(&outcome, verdict, at_end);
+            let failure = call.failure(&outcome, verdict, at_end);
+            log(&failure);
+            if verdict == Verdict::Continue {
+                stderr::print(failure.node, &format!("{}: {:?}", failure.message, failure.error));
+            }
         }
         if verdict == Verdict::Return && call.hold.held_node().has_lapsed() {
             tracing::warn!(

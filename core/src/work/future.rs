@@ -173,7 +173,7 @@ where
                             || (outcome.is_none() && work.may_wrap_outage());
                         let outcome =
                             outcome.unwrap_or_else(|| WorkOutcome::Interrupted(type_name::<E>().into()));
-                        (shard, work.complete_with(outcome, may_be_loss), result)
+                        (shard, work.complete_with(outcome, may_be_loss, |failure| failure.warn()), result)
                     });
                 }
             }

@@ -17,6 +17,7 @@ from zkcoord._interpreter.success import is_shutdown, is_success
 from zkcoord._operations.base import PublicObject, Recipe, public_name
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._operations.run_loop import Run
+from zkcoord._runtime import log
 from zkcoord._runtime.owner import FunctionScope, enclosing_functions
 from zkcoord.job_status import JobStatus
 
@@ -125,7 +126,9 @@ class OnceOperations(Recipe[_zkcoord.Once]):
         self._native.leave()
 
     def _print_failure(self, error: Exception) -> None:
-        """The error handler of a job that is served without one."""
+        """The error handler of a job that is served without one. Prints the failure, unless the log has shown it."""
+        if log.shows_errors():
+            return
         trace = "".join(traceback.format_exception(error))
         with suppress(OSError, ValueError):  # a closed stream must not end the loop
             print(f"zkcoord: the job {self._name} failed\n{trace}", end="", file=sys.stderr)

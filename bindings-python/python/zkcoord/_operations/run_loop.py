@@ -11,6 +11,7 @@ from typing import Generic, Self, TypeVar
 from zkcoord import _zkcoord
 from zkcoord._interpreter.success import is_stop_request, is_success
 from zkcoord._operations.guard import GuardOperations
+from zkcoord._runtime import log
 from zkcoord._runtime.owner import FunctionScope
 from zkcoord.errors import ClosedError, LockLost, ZkcoordError
 
@@ -94,9 +95,11 @@ class Call(Generic[_T, _Guard]):
         elif self._run._is_job and error is not None and is_stop_request(error, self._earlier):
             # Leave first, so that the core can tell this planned stop from a crash, which uses an attempt.
             self._run.native.leave()
-        verdict = self._work.complete(_outcome(error), "" if error is None else _describe(error))
+        verdict, failure = self._work.complete(_outcome(error), "" if error is None else _describe(error))
         self._scope.exit()
         self.guard._note_released()
+        if failure is not None:
+            log.failure(failure, error)
         if verdict == "return":
             self._run._results.append(self.result)
         elif verdict == "raise" and error is not None:
