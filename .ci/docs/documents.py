@@ -8,7 +8,11 @@ from typing import NamedTuple
 from markdown_it import MarkdownIt
 
 ROOT = Path(__file__).resolve().parents[2]
-README, TRANSLATION, INDEX = "README.md", "README.zh-CN.md", "docs/README.md"
+README, INDEX = "README.md", "docs/README.md"
+# The documents that exist in Chinese too, and their translations.
+TRANSLATIONS = {
+    name: name.replace(".md", ".zh-CN.md") for name in (README, "docs/tutorial.md", "docs/how-it-works.md")
+}
 
 
 class Piece(NamedTuple):

@@ -23,7 +23,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
-from documents import INDEX, README, ROOT, lines, read
+from documents import INDEX, README, ROOT, TRANSLATIONS, lines, read
 
 # How to install the crate. The README leads there.
 RUST = "core/README.md"
@@ -52,11 +52,15 @@ class Block:
 
 
 def pages() -> list[str]:
-    """Returns the README, the pages of ``docs/`` in the order of their index, and how to install the crate."""
+    """Returns the README, the pages of ``docs/`` in the order of their index, and how to install the crate.
+
+    Translations are left out: links.py checks that they have the code of their originals.
+    """
     linked = [link.text.partition("#")[0] for link in read(INDEX).links]
     names = [file.name for file in sorted((ROOT / "docs").glob("*.md"))]
     in_order = [f"docs/{name}" for name in linked + names if name in names]
-    return list(dict.fromkeys([README, INDEX, *in_order, RUST]))
+    every = dict.fromkeys([README, INDEX, *in_order, RUST])
+    return [page for page in every if page not in TRANSLATIONS.values()]
 
 
 def blocks(page: str) -> list[Block]:

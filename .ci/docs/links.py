@@ -4,12 +4,14 @@
 2. Paths in some documents exist: those in inline code, and those at the beginning of the lines of a folder tree. A path
    may be shortened from the left: `session/link/mod.rs` is core/src/session/link/mod.rs.
 3. Tests that tests/verification/README.md names exist.
-4. README.zh-CN.md has the code and the links of README.md. Only the comments may differ.
+4. A translation has the code and the links of its original. Only the comments may differ, and a link leads to the
+   translation of its target if there is one.
 5. The READMEs of the packages have no relative links: crates.io, PyPI and npm show them without the repository.
 
 Prints a line for each finding, and exits with 1 if there is one.
 """
 
+import os
 import re
 import sys
 from collections import Counter
@@ -17,7 +19,7 @@ from itertools import takewhile, zip_longest
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from documents import README, ROOT, TRANSLATION, Piece, read, tracked
+from documents import ROOT, TRANSLATIONS, Piece, read, tracked
 
 WITH_PATHS = ("ARCHITECTURE.md", "CONTRIBUTING.md", "README.md", "tests/verification/README.md")
 WITH_TESTS = ("tests/verification/README.md",)
@@ -88,9 +90,14 @@ def missing_tests(name: str, files: list[str]) -> list[str]:
 
 def differences(name: str, translation: str) -> list[str]:
     """Returns a message for the first code block, and the first link, that a translation does not share."""
+    expected = [TRANSLATIONS.get(target.partition("#")[0], target) for target in links(name, translation)]
+    pairs = {
+        "code": (code(name), code(translation)),
+        "links": (sorted(expected), sorted(links(translation, name))),
+    }
     found = []
-    for what, pick in {"code": code, "links": links}.items():
-        for ours, theirs in zip_longest(pick(name), pick(translation)):
+    for what, pair in pairs.items():
+        for ours, theirs in zip_longest(*pair):
             if ours != theirs:
                 found.append(f"{translation}: the {what} differ from {name}: {theirs!r} is not {ours!r}")
                 break
@@ -102,9 +109,13 @@ def code(name: str) -> list[str]:
     return [re.sub(r" (#|//|/\*) .*", r" \1", line.text) for line in read(name).block_lines]
 
 
-def links(name: str) -> list[str]:
-    """Returns the sorted links of a document, without those between a text and its translation."""
-    return sorted(link.text for link in read(name).links if link.text not in (README, TRANSLATION))
+def links(name: str, counterpart: str) -> list[str]:
+    """Returns the links of a document as paths from the root, except those to its counterpart in the other language."""
+    targets = (
+        target if urlsplit(target).scheme else os.path.normpath(Path(name).parent / target)
+        for _, target, _ in read(name).links
+    )
+    return [target for target in targets if target != counterpart]
 
 
 def relative_links(name: str) -> list[str]:
@@ -138,7 +149,8 @@ def main() -> int:
         found += missing_paths(name, endings(files))
     for name in WITH_TESTS:
         found += missing_tests(name, files)
-    found += differences(README, TRANSLATION)
+    for name, translation in TRANSLATIONS.items():
+        found += differences(name, translation)
     for name in OF_PACKAGES:
         found += relative_links(name)
     for message in found:

@@ -16,7 +16,7 @@ from html.parser import HTMLParser
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
-from documents import INDEX, README, ROOT, TRANSLATION, read
+from documents import INDEX, README, ROOT, TRANSLATIONS, read
 
 API, PARITY = "api/index.md", "api/parity.md"
 API_PAGE = """# API references
@@ -119,7 +119,8 @@ def title(path: str) -> str:
 def chapters(pages: list[str]) -> dict[str, dict[str, list[str]]]:
     """Returns the pages of each part of the site by their group, which is empty for those that the index lists."""
     parts: dict[str, dict[str, list[str]]] = {}
-    left = [path for path in pages if path not in (README, TRANSLATION, INDEX) and not path.endswith(IMAGES)]
+    at_the_top = (README, INDEX, *TRANSLATIONS.values())
+    left = [path for path in pages if path not in at_the_top and not path.endswith(IMAGES)]
     index = read(INDEX)
     for number, target, _ in index.links:
         above = [heading.text for heading in index.headings[1:] if heading.line <= number]
@@ -157,7 +158,7 @@ def make(source: Path) -> None:
         "# Summary",
         "",
         f"[zkcoord]({page_of(README)})",
-        f"[中文]({TRANSLATION})",
+        *(f"[{title(path)}]({path})" for path in TRANSLATIONS.values()),
         f"[All pages]({page_of(INDEX)})",
         "",
         f"- [API references]({API})",

@@ -6,6 +6,7 @@ import inspect
 import math
 import os
 import re
+import select
 import signal
 import subprocess
 import sys
@@ -33,6 +34,7 @@ PAGES = [
     page.stem
     for page in sorted((ROOT / "docs").glob("*.md"))
     if page.stem not in ("frameworks", "migration", "shutdown", "tls-and-acls", "transactions", "tutorial")
+    and not page.stem.endswith(".zh-CN")
 ]
 SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
@@ -241,6 +243,48 @@ def test_the_commands_run(sandbox: Sandbox, client: Client, page: str, tmp_path:
         timeout=3 * TIMEOUT,
     )
     assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
+@pytest.mark.unix("a shell")
+def test_the_walk_through_shows_a_queue_a_crash_and_a_counter(sandbox: Sandbox) -> None:
+    commands = "".join(blocks("how-it-works", "sh"))
+    lock, inspect_lock, kill, *counting = commands.splitlines()
+    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
+    environment = {**os.environ, "ZKCOORD_HOSTS": sandbox.hosts, "PATH": path}
+
+    def start(command: str) -> "subprocess.Popen[str]":
+        shell = ["bash", "-c", f"exec {command}"]
+        return sandbox.reaped(subprocess.Popen(shell, env=environment, stdout=subprocess.PIPE, text=True))
+
+    def output(command: str) -> str:
+        shell = ["bash", "-c", command]
+        return subprocess.check_output(shell, env=environment, text=True, timeout=TIMEOUT)
+
+    def token(terminal: "subprocess.Popen[str]") -> int:
+        assert select.select([terminal.stdout], [], [], TIMEOUT)[0]
+        return int(terminal.stdout.readline().removeprefix("token "))
+
+    holder = start(lock)
+    first = token(holder)
+    waiter = start(lock)
+    sandbox.await_children("/demo/lock", 2)
+
+    # Hosts, times and the unique ids vary.
+    varying = re.compile(r"\S+(?=:\d+ +since)|(?<=since )\S+ \S+|(?<=_c_)\S+(?=-lock-)")
+    (shown,) = blocks("how-it-works", "text")
+    pids = {"4711": str(holder.pid), "4720": str(waiter.pid)}
+    expected = re.sub("|".join(pids), lambda pid: pids[pid[0]], shown)
+    assert varying.sub("", output(inspect_lock)).split() == varying.sub("", expected).split()
+    assert not select.select([waiter.stdout], [], [], 0)[0]
+
+    output(kill.replace("4711", pids["4711"]))
+    assert token(waiter) > first
+
+    for command in counting:
+        printed = output(command)
+        for claim in command.partition("# ")[2].split(", "):
+            assert re.search(rf"(?<!\d){claim}(?!\d)", printed), printed
+    noted(commands)
 
 
 def _assert_prints(running: "subprocess.Popen[str]", terminal: str, shown: str) -> None:
