@@ -69,7 +69,7 @@ static void other_locks(void) {
 }
 
 static void counters(void) {
-    int64_t left, invoice, failed;
+    int64_t left, id, failed;
 
     zkcoord_counter_options *options = zkcoord_counter_options_new();
     zkcoord_counter *stock;
@@ -79,10 +79,10 @@ static void counters(void) {
     zkcoord_counter_free(stock);
     zkcoord_counter_options_free(options);
 
-    zkcoord_counter *invoices;
-    check(zkcoord_counter_new(client, "/examples/invoices", &invoices, &err));
-    check(zkcoord_counter_reserve(invoices, 100, TIMEOUT, &invoice, &err)); /* the first of 100 unique numbers */
-    zkcoord_counter_free(invoices);
+    zkcoord_counter *ids;
+    check(zkcoord_counter_new(client, "/examples/request-ids", &ids, &err));
+    check(zkcoord_counter_reserve(ids, 100, TIMEOUT, &id, &err)); /* the first of 100 unique numbers */
+    zkcoord_counter_free(ids);
 
     zkcoord_window_counter *failures;
     check(zkcoord_window_counter_new(client, "/examples/failures", 60000, 60, &failures, &err)); /* 60 buckets */
@@ -94,7 +94,7 @@ static void counters(void) {
     check(zkcoord_striped_counter_add(served, 1, &err));
     zkcoord_striped_counter_free(served);
 
-    printf("%" PRId64 " left, invoice %" PRId64 ", %" PRId64 " failed\n", left, invoice, failed);
+    printf("%" PRId64 " left, request %" PRId64 ", %" PRId64 " failed\n", left, id, failed);
 }
 
 static void rate_limit(void) {

@@ -24,9 +24,9 @@ int main() try {
 
     // Counters
     auto left = client.counter("/examples/stock", zkcoord::CounterOptions().default_value(10)).decrement();
-    auto invoice = client.counter("/examples/invoices").block(1000).next();
+    auto id = client.counter("/examples/request-ids").block(1000).next();
     auto failed = client.window_counter("/examples/failures", 1min).add(1);
-    std::cout << left << " left, invoice " << invoice << ", " << failed << " failed\n";
+    std::cout << left << " left, request " << id << ", " << failed << " failed\n";
     client.striped_counter("/examples/served").add(1);
 
     // A rate limit

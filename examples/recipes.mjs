@@ -17,9 +17,9 @@ await client.multiMutex(['/examples/accounts/12', '/examples/accounts/7']).run(w
 
 // Counters return a bigint, and also accept a number that is a safe integer.
 const left = await client.counter('/examples/stock', { default: 10 }).decrement()
-const invoice = await client.counter('/examples/invoices').block(1000).take()
+const id = await client.counter('/examples/request-ids').block(1000).take()
 const failed = await client.windowCounter('/examples/failures', { window: 60_000 }).add()
-console.log(`${left} left, invoice ${invoice}, ${failed} failed`)
+console.log(`${left} left, request ${id}, ${failed} failed`)
 client.stripedCounter('/examples/served').add(1)
 
 // A rate limit

@@ -24,9 +24,9 @@ fn locks(client: &Client) -> Result<()> {
 
 fn counters(client: &Client) -> Result<()> {
     let left = client.counter("/examples/stock").default(10).decrement().wait()?;
-    let invoice = client.counter("/examples/invoices").block(1000).next().wait()?;
+    let id = client.counter("/examples/request-ids").block(1000).next().wait()?;
     let failed = client.window_counter("/examples/failures", MINUTE, 60).add(1).wait()?;
-    println!("{left} left, invoice {invoice}, {failed} failed");
+    println!("{left} left, request {id}, {failed} failed");
     client.striped_counter("/examples/served").add(1)
 }
 

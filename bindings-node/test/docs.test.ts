@@ -33,7 +33,7 @@ scenario('the calls of the guides', async ({ hosts }) => {
   assert.equal(code, 0)
   assert.match(
     output,
-    /^held by \S+\n9 left, invoice 1, 1 failed\nallowed\nweb-1 is alive\nprimary: db-2\nreport \d+\n$/,
+    /^held by \S+\n9 left, request 1, 1 failed\nallowed\nweb-1 is alive\nprimary: db-2\nreport \d+\n$/,
   )
   assert.match((await run(file, hosts).ended).output, /\ndone by \S+\n$/)
 })

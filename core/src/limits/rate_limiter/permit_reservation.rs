@@ -43,9 +43,10 @@ impl RateLimiter {
     /// Waits until `permits` may be used, as [`acquire`](RateLimiter::acquire) does, and returns them as an estimate that can be
     /// [settled](PermitReservation::settle) later.
     ///
-    /// A waiting call usually holds no permits, so the settlements of all clients hasten or delay it. Its client reads the limiter every
-    /// fiftieth of the period, but at most every 100 ms. Callers keep their order within a client, but not between clients. Once the
-    /// deadline is within an eighth of the period, the call queues as `acquire` does.
+    /// A waiting call usually holds no permits, so the settlements of all clients hasten or delay it. Its client reads the limiter about
+    /// every fiftieth of the period, kept between 100 ms and 2 s, and less often during a long pause. Callers keep their order within a
+    /// client, but not between clients. Once the deadline is within an eighth of the period, the call queues as `acquire` does. So
+    /// a call can wait for most or all of its timeout before it is refused.
     ///
     /// # Errors
     /// Those of [`acquire`](RateLimiter::acquire).
