@@ -32,7 +32,8 @@ LIMITS = (
 SHARED = ("lock-8", "lock-32", "lock-4x4", "semaphore-16", "add-16", "add-4x4")
 # The columns beside zkcoord's in the main table.
 PEERS = ("Curator", "kazoo", "crate", "limit")
-# The rows of the main table that the README shows as ratios, with their titles in its translation.
+# The peers and the rows of the main table that the README and the main chart show, with the rows' titles in Chinese.
+HEADLINE_PEERS = ("Curator", "kazoo")
 HEADLINE = {
     "lock-1": "单线程获取并释放一把空闲的锁",
     "lock-8": "8 个线程争用一把锁",
@@ -150,7 +151,14 @@ def charts(parts: dict[str, Result]) -> dict[str, str]:
             bar.label = workload["title"]
             crowds.setdefault(row["label"], []).append(bar)
     return {
-        "throughput.svg": draw([(w["title"], [rate(row) for row in measured(w)]) for w in near], 2),
+        "throughput.svg": draw(
+            [
+                (w["title"], [rate(by_label(w)[label]) for label in ("zkcoord", *HEADLINE_PEERS)])
+                for w in near
+                if w["name"] in HEADLINE
+            ],
+            2,
+        ),
         "latency.svg": draw([(w["title"], [latency(row) for row in measured(w)]) for w in near], 2),
         "round-trips.svg": draw(
             [
@@ -212,7 +220,7 @@ def peers(parts: list[Result], labels: tuple[str, ...]) -> str:
 
 def headline(parts: list[Result], translated: bool) -> str:
     """Returns a table of zkcoord's rate divided by those of its peers, for some rows of the main table."""
-    labels = ("Curator", "kazoo")
+    labels = HEADLINE_PEERS
     lines = []
     for workload in (w for part in parts for w in part["workloads"] if w["name"] in HEADLINE):
         rows = by_label(workload)
