@@ -137,9 +137,9 @@ const GUIDES = {
   locks: /^(write\n){5}$/,
   'lost-locks': /^(write\n){3}$/,
   once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
-  'paid-apis': /^(complete\n){4}$/,
+  'paid-apis': /^(complete\n){2}$/,
   plans: /^2\n$/,
-  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\ncall\n$/s,
+  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\n$/s,
   values: /^db-1:5432\nroute db-1:5432\n$/,
 }
 

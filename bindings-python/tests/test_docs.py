@@ -3,7 +3,6 @@
 import ast
 import asyncio
 import inspect
-import math
 import os
 import re
 import select
@@ -199,7 +198,6 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
         "call_api": lambda: None,
         "client": client,
         "complete": lambda prompt: 950,
-        "math": math,
         "asyncio": asyncio,
         "hosts": sandbox.hosts,
         "process_orders": lambda shard, fence: names["shards"].leave(),

@@ -1,7 +1,5 @@
-"""Runs the Python code of the main README: the first program, the asyncio snippet, and the table of uses."""
+"""Runs the Python code of the main README: the first program, and the table of uses."""
 
-import ast
-import asyncio
 import re
 
 import pytest
@@ -9,7 +7,7 @@ from conftest import TIMEOUT, Sandbox
 from documents import ROOT, blocks, noted
 from zkcoord import Client
 
-PROGRAM, SNIPPET = blocks("../README")
+(PROGRAM,) = blocks("../README")
 USES = re.findall(r"\| `((?:client|mutex)\..*?)` \|", (ROOT / "README.md").read_text())
 
 
@@ -18,23 +16,6 @@ def test_the_program_prints_a_token_and_the_count(sandbox: Sandbox) -> None:
     running = sandbox.run_python(noted(PROGRAM).replace('"localhost:2181"', "hosts"))
     output, errors = running.communicate(timeout=TIMEOUT)
     assert re.fullmatch(r"writing the report, with fencing token \d+\nreports so far: 1\n", output), errors
-
-
-def test_the_asyncio_snippet_runs(sandbox: Sandbox, client: Client) -> None:
-    tokens: list[int] = []
-
-    async def write_report(token: int) -> None:
-        tokens.append(token)
-
-    code = compile(
-        noted(SNIPPET).replace("localhost:2181", sandbox.hosts),
-        "README.md",
-        "exec",
-        ast.PyCF_ALLOW_TOP_LEVEL_AWAIT,
-    )
-    asyncio.run(eval(code, {"write_report": write_report}))
-    assert len(tokens) == 1
-    assert client.counter("/counters/reports").get() == 1
 
 
 def test_the_table_has_ten_uses() -> None:
