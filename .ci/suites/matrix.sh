@@ -6,7 +6,8 @@
 # 3.8 is Debian's. The keepers are Debian's behind a proxy that imitates a generation of ClickHouse Keeper
 # (`tests/kit/src/proxy/imitation.rs`). No jar of 3.7 is available where the others come from.
 #
-# `jars.sh` gets the jars of the others.
+# `jars.sh` gets the jars of the others. To test a version that it lacks, put that server's jars, without those of slf4j, into the
+# folder VERSION of its cache.
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 source .ci/tools/jars.sh
 
