@@ -158,7 +158,7 @@ def _check_servers(servers: list[Server]) -> Iterator[Check]:
         yield Check("keeper", "warn", _KEEPER, _KEEPER_ADVICE)
     if any(server.version == "3.9.3" for server in servers):
         message = "an ensemble of ZooKeeper 3.9.3 can lose committed writes (ZOOKEEPER-4925)"
-        yield Check("version", "warn", message, "upgrade to 3.9.4 or later")
+        yield Check("version", "warn", message, "upgrade to the latest release of 3.9")
     modes = sorted({server.mode for server in answering if server.mode})
     # A server reports these modes only while it has a leader, which a balancer may never show.
     in_quorum = {server.name for server in servers if server.mode in ("leader", "follower", "observer")}
