@@ -33,7 +33,7 @@ scenario('the calls of the guides', async ({ hosts }) => {
   assert.equal(code, 0)
   assert.match(
     output,
-    /^held by \S+\n9 left, invoice 1, 1 failed\nallowed\nweb-1 is alive\nprimary: db-2\nreport \d+\n$/,
+    /^held by \S+\n9 left, request 1, 1 failed\nallowed\nweb-1 is alive\nprimary: db-2\nreport \d+\n$/,
   )
   assert.match((await run(file, hosts).ended).output, /\ndone by \S+\n$/)
 })
@@ -137,9 +137,9 @@ const GUIDES = {
   locks: /^(write\n){5}$/,
   'lost-locks': /^(write\n){3}$/,
   once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
-  'paid-apis': /^(complete\n){4}$/,
+  'paid-apis': /^(complete\n){2}$/,
   plans: /^2\n$/,
-  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\ncall\n$/s,
+  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\n$/s,
   values: /^db-1:5432\nroute db-1:5432\n$/,
 }
 
