@@ -77,7 +77,7 @@ platforms:    ## Test Windows under Wine and free-threaded Python, and link for 
 simulate:     ## Search for faults on virtual time (MINUTES=30 WORKLOAD=), or print the history of one run (SEED= WORKLOAD= MESSAGES=yes)
 	@.ci/suites/simulation.sh $(if $(WORKLOAD),--workload $(WORKLOAD)) $(if $(MESSAGES),--messages) \
 		$(if $(SEED),--seed $(SEED),--from $$(date +%s)000 --seconds $$((60 * $(or $(MINUTES),30))))
-costs:        ## Rewrite the table of costs, tests/verification/simulation/costs.md
+costs:        ## Rewrite the simulator's tables, costs.md and job-endings.txt
 	@.ci/suites/simulation.sh costs
 faults: setup ## Kill, pause and partition real servers under zkcoord, kazoo and Curator, and check the histories (MINUTES=30 SEED=), or compare their recoveries (OUTAGES=all)
 	@.ci/suites/campaign.sh $(if $(OUTAGES),outages $(OUTAGES),--minutes $(or $(MINUTES),30) $(if $(SEED),--seed $(SEED)))

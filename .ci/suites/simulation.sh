@@ -2,8 +2,8 @@
 # Runs the core under seeded faults on virtual time (tests/verification/simulation). Needs no server.
 #
 #     .ci/suites/simulation.sh                 the seeds that once failed, and fixed seeds; clippy and more seeds in the full tier
-#     .ci/suites/simulation.sh compare         compares the costs with costs.md
-#     .ci/suites/simulation.sh costs           rewrites costs.md
+#     .ci/suites/simulation.sh compare         compares the costs with costs.md, and the endings of jobs with job-endings.txt
+#     .ci/suites/simulation.sh costs           rewrites those two files
 #     .ci/suites/simulation.sh ARGUMENT...     the optimized simulator with these arguments; --help lists them
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
@@ -13,7 +13,9 @@ export CARGO_TARGET_DIR=$target/simulation
 
 if [ "${1:-}" = costs ]; then
     costs=$(cargo run --quiet --locked -- --costs)
+    endings=$(cargo run --quiet --locked -- --job-endings)
     echo "$costs" >costs.md
+    echo "$endings" >job-endings.txt
     exit
 elif [ $# -gt 0 ] && [ "$1" != compare ]; then
     cargo build --quiet --locked --release
@@ -25,6 +27,7 @@ simulate() { "$CARGO_TARGET_DIR/debug/zkcoord-simulation" "$@"; }
 cargo build --quiet --locked
 if [ "${1:-}" = compare ]; then
     count "the costs are those of costs.md; if a change is intended, run 'make costs'" diff -U0 costs.md <(simulate --costs)
+    count "jobs end as job-endings.txt says" diff -U0 job-endings.txt <(simulate --job-endings)
     finish simulation
     exit
 fi
