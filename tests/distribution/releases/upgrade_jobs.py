@@ -18,6 +18,8 @@ from zkcoord_testkit import Kit, ZooKeeper
 
 TIMEOUT = 90
 PERIOD = 15
+# From the fourth stop on, a replica of 0.1.6 uses an attempt, so five of them would give the job up by themselves.
+REPLICAS = 4
 PREAMBLE = "import sys, zkcoord\nclient = zkcoord.connect(sys.argv[1], session_timeout=30)\n"
 # Logs the scheduled time from the record, because 0.1.4 has no `guard.due`. A run hangs while the file `hang` exists.
 REPLICA = f"""
@@ -32,6 +34,17 @@ def work(guard):
         print(due, zkcoord.__version__, file=log)
 options = dict(attempts=3) if hasattr(zkcoord.Once, "pause") else dict()
 client.once("/served", schedule="*/{PERIOD} * * * * *", **options).serve(work)
+"""
+# A run announces its process, and lasts until the file `finish` exists.
+LONG_JOB = """
+import os, signal, time
+signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
+def work(guard):
+    open(f"running-{os.getpid()}", "w").close()
+    while not os.path.exists("finish"):
+        time.sleep(0.1)
+    print("finished", flush=True)
+client.once("/long", every=86400, attempts=2).serve(work)
 """
 RELEASES = [str(Path(packages).resolve()) for packages in sys.argv[1:]]
 THIS_BUILD = str(Path(zkcoord.__file__).parents[1])
@@ -93,6 +106,31 @@ def check_keys(release: str, hosts: str) -> None:
     assert released(f"client.once('/jobs', key='forgotten').begin({TIMEOUT}).why") == "done"
 
 
+def check_rolling_deploy(release: str, hosts: str) -> None:
+    """A long job finishes once, although a deploy from the release stops each replica while it has the run."""
+    client = stack.enter_context(zkcoord.connect(hosts))
+    job = client.once("/long")
+    old, new = [start(release, hosts, LONG_JOB) for _ in range(REPLICAS)], []
+    (folder / "finish").unlink(missing_ok=True)
+
+    def running() -> list[subprocess.Popen[str]]:
+        return [it for it in old + new if it.poll() is None and (folder / f"running-{it.pid}").exists()]
+
+    until(lambda: len(client.mutex("/long/lock").inspect()) == REPLICAS)
+    for _ in range(REPLICAS):
+        until(running)
+        (replica,) = running()
+        replica.terminate()
+        replica.wait(TIMEOUT)
+        new.append(start(THIS_BUILD, hosts, LONG_JOB))
+    until(running)
+    (folder / "finish").touch()
+    until(lambda: job.status().last_success)
+    for replica in old + new:
+        replica.terminate()
+    assert "".join(replica.communicate(timeout=TIMEOUT)[0] for replica in old + new) == "finished\n"
+
+
 def check_fleet(zookeeper: ZooKeeper) -> None:
     """A replica of each build runs a job once for each time and each trigger, through deploys and a restart."""
     job = stack.enter_context(zkcoord.connect(zookeeper.hosts)).once("/served")
@@ -149,4 +187,5 @@ with ExitStack() as stack:
     server = stack.enter_context(stack.enter_context(Kit()).zookeeper())
     for number, packages in enumerate(RELEASES):
         check_keys(packages, f"{server.hosts}/{number}")
+        check_rolling_deploy(packages, f"{server.hosts}/{number}")
     check_fleet(server)
