@@ -18,7 +18,7 @@ from zkcoord_testkit import Kit, ZooKeeper
 
 TIMEOUT = 90
 PERIOD = 15
-# From the fourth stop on, a replica of 0.1.6 uses an attempt, so five of them would give the job up by themselves.
+# From the fourth stop on, a replica of 0.1.6 uses an attempt, so five of them could give the job up by themselves.
 REPLICAS = 4
 PREAMBLE = "import sys, zkcoord\nclient = zkcoord.connect(sys.argv[1], session_timeout=30)\n"
 # Logs the scheduled time from the record, because 0.1.4 has no `guard.due`. A run hangs while the file `hang` exists.
