@@ -5,33 +5,39 @@ use std::sync::Arc;
 use futures_util::future::{Either, OptionFuture, join};
 
 use super::blocker::identity;
+use super::call_order::Place;
 use super::node_name::{ContenderName, Kind, prefix};
 use super::order;
 use super::own_node::{NodeState, OwnNode};
 use super::position::is_sequence_exhausted;
 use super::{Interruption, LockAttempt, State, View};
+use crate::locks::acquire::Attempt;
 use crate::locks::succession::{GrantReceiver, OwnPositions, Successions};
 use crate::path::name_of;
 use crate::session::parents::{ParentsError, make_directory};
-use crate::session::{Created, Fault, Grouping, Link, Listing, Refusal, Session};
+use crate::session::{BatchedLink, Created, Fault, Grouping, Link, Listing, Refusal, Session};
 
 impl LockAttempt {
-    /// Creates the attempt's node. Returns it, and the state in which the attempt goes on.
-    pub(super) async fn enqueue(&mut self, session: &Arc<Session>) -> Result<(Created, State), Interruption> {
+    /// Creates the attempt's node, behind those of this client's earlier calls if it has a `place` among them (`call_order.rs`).
+    /// Returns the node, and the state in which the attempt goes on.
+    pub(super) async fn enqueue(
+        &mut self,
+        session: &Arc<Session>,
+        place: Option<Place>,
+    ) -> Result<(Created, State), Interruption> {
         let positions = self.own_positions(session);
-        let lists = !positions.as_ref().is_some_and(|positions| positions.has_waiter());
-        // Defer the create if another attempt of this client will soon hold the lock, so that it can be sent with that attempt's
-        // release. Don't defer a semaphore's create, because the holder can grant permits in one transaction only to callers that
-        // are already queued.
-        let is_deferred = !lists
-            && self.work.is_none()
-            && positions.as_ref().is_some_and(|positions| positions.regains_lock_soon());
-        let grouping = match self.kind {
-            _ if is_deferred => Grouping::Deferred,
-            Kind::Read => Grouping::Shared,
-            _ => Grouping::Separate,
+        let (own, view) = loop {
+            let link = link_in_turn(session, place.as_ref()).await?;
+            let created = self.create(session, &link, positions.as_deref()).await?;
+            let is_in_order = match &place {
+                Some(place) => place.is_in_order(created.as_ref().map(|(own, _)| own.czxid)).await,
+                None => true,
+            };
+            match created {
+                Some(created) if is_in_order => break created,
+                _ => Box::pin(self.leave()).await,
+            }
         };
-        let (own, view) = self.create(session, lists, grouping).await?;
         let receiver = positions.and_then(|positions| self.register(&positions, &own));
         let state = match (view, receiver) {
             (Some(view), receiver) => State::Listed(view, receiver),
@@ -72,89 +78,85 @@ impl LockAttempt {
         receiver
     }
 
-    /// Creates the attempt's node. Also returns a listing that contains the node, if `lists` asked for one or the directory is
-    /// new.
+    /// Sends one create. Returns the node, with a listing that contains it unless another attempt of this client is waiting. Returns
+    /// `None` if no node was created, and the attempt should try again.
     async fn create(
         &mut self,
         session: &Arc<Session>,
-        lists: bool,
-        grouping: Grouping,
-    ) -> Result<(Created, Option<View>), Interruption> {
-        let identity = self.identity.clone();
-        loop {
-            // Use a new uuid for each create, because a server may still apply an earlier create that this attempt has given up
-            // on (`session/orphans/late_creates.rs`).
-            let name_prefix = prefix(self.context.uuids().next(), self.scheme, self.kind);
-            let Ok(link) = session.link().await else {
-                return Err(Interruption::Requeue);
-            };
-            // Stay out of the queue while the server is too slow for a lease, because the node could only block other clients
-            // (`session/slow_server.rs`).
-            if link.is_late() && !session.is_confirmed() {
-                Box::pin(session.confirm()).await.map_err(|_| Interruption::Requeue)?;
-                continue;
+        link: &Arc<BatchedLink>,
+        positions: Option<&OwnPositions>,
+    ) -> Result<Option<(Created, Option<View>)>, Interruption> {
+        let lists = !positions.is_some_and(OwnPositions::has_waiter);
+        // Defer the create if another attempt of this client will soon hold the lock, so that it can be sent with that attempt's
+        // release. Don't defer a semaphore's create, because the holder can grant permits in one transaction only to callers that
+        // are already queued.
+        let is_deferred =
+            !lists && self.work.is_none() && positions.is_some_and(OwnPositions::regains_lock_soon);
+        let grouping = match self.kind {
+            _ if is_deferred => Grouping::Deferred,
+            Kind::Read => Grouping::Shared,
+            _ => Grouping::Separate,
+        };
+        // Use a new uuid for each create, because a server may still apply an earlier create that this attempt has given up on
+        // (`session/orphans/late_creates.rs`).
+        let name_prefix = prefix(self.context.uuids().next(), self.scheme, self.kind);
+        // Delete this client's lost nodes first, so that the attempt does not queue behind them.
+        drop(session.delete_lost_in(link, &self.directory));
+        let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
+        let search = self.search.take();
+        self.created_directories = 0;
+        let create =
+            link.create_grouped(self.directory.child(&name_prefix), self.identity.clone(), grouping, search);
+        let lists = lists && !create.expects_new_directory();
+        let listing = lists.then(|| match &mut self.read_ahead {
+            None => Either::Left(link.children_grouped(&self.directory)),
+            Some(reads) => Either::Right(Box::pin(reads.list(link, &self.directory, create.sent()))),
+        });
+        let state = NodeState::Pending { name_prefix, create };
+        let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
+        let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
+        let created = match created {
+            Ok((created, levels @ 1..)) => {
+                self.created_directories = levels;
+                let names = Arc::new(Listing::new(vec![name_of(&created.path).to_owned()]));
+                return Ok(Some((created, Some(View { names, shared: None }))));
             }
-            // Delete this client's lost nodes first, so that the attempt does not queue behind them.
-            drop(session.delete_lost_in(&link, &self.directory));
-            let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
-            let search = self.search.take();
-            self.created_directories = 0;
-            let create =
-                link.create_grouped(self.directory.child(&name_prefix), identity.clone(), grouping, search);
-            let lists = lists && !create.expects_new_directory();
-            let listing = lists.then(|| match &mut self.read_ahead {
-                None => Either::Left(link.children_grouped(&self.directory)),
-                Some(reads) => Either::Right(Box::pin(reads.list(&link, &self.directory, create.sent()))),
-            });
-            let state = NodeState::Pending { name_prefix, create };
-            let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
-            let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
-            let created = match created {
-                Ok((created, levels @ 1..)) => {
-                    self.created_directories = levels;
-                    let names = Arc::new(Listing::new(vec![name_of(&created.path).to_owned()]));
-                    return Ok((created, Some(View { names, shared: None })));
-                }
-                Ok((created, _)) => created,
-                Err(Fault::Refused(refusal)) => {
+            Ok((created, _)) => created,
+            Err(Fault::Refused(refusal)) => {
+                self.own_node = None;
+                Box::pin(self.handle_refusal(link, session, refusal)).await?;
+                return Ok(None);
+            }
+            Err(Fault::Gone) => return Err(Interruption::Requeue),
+            Err(Fault::Unknown) => {
+                session.wait_reconnect(link).await;
+                // Without a name prefix, the create was never sent.
+                let Some(name_prefix) = node.unconfirmed_name_prefix() else { return Ok(None) };
+                let Some(created) = Box::pin(self.recover(session, &name_prefix)).await? else {
+                    session.give_up_create(&self.directory, &name_prefix);
                     self.own_node = None;
-                    Box::pin(self.handle_refusal(&link, session, refusal)).await?;
-                    continue;
+                    return Ok(None);
+                };
+                if let Some(node) = &mut self.own_node {
+                    node.state = NodeState::Created(created.clone());
                 }
-                Err(Fault::Gone) => return Err(Interruption::Requeue),
-                Err(Fault::Unknown) => {
-                    session.wait_reconnect(&link).await;
-                    // Without a name prefix, the create was never sent, so just try again.
-                    let Some(name_prefix) = node.unconfirmed_name_prefix() else { continue };
-                    match Box::pin(self.recover(session, &name_prefix)).await? {
-                        Some(created) => {
-                            if let Some(node) = &mut self.own_node {
-                                node.state = NodeState::Created(created.clone());
-                            }
-                            created
-                        }
-                        None => {
-                            session.give_up_create(&self.directory, &name_prefix);
-                            continue;
-                        }
-                    }
-                }
-            };
-            let Some(names) = names else { return Ok((created, None)) };
-            let view = match names {
-                Ok(names) if order::contains(&names, name_of(&created.path)) => View { names, shared: None },
-                // List again, because this listing is older than the node: the create was refused at first, and was sent again.
-                Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {
-                    View { names: Box::pin(self.list(session)).await?, shared: None }
-                }
-                Err(Fault::Unknown) => {
-                    session.wait_reconnect(&link).await;
-                    Box::pin(self.list_shared(session)).await?
-                }
-                Err(fault) => return Err(self.interruption(fault)),
-            };
-            return Ok((created, Some(view)));
-        }
+                created
+            }
+        };
+        let Some(names) = names else { return Ok(Some((created, None))) };
+        let view = match names {
+            Ok(names) if order::contains(&names, name_of(&created.path)) => View { names, shared: None },
+            // List again, because this listing is older than the node: the create was refused at first, and was sent again.
+            Ok(_) | Err(Fault::Refused(Refusal::NoNode)) => {
+                View { names: Box::pin(self.list(session)).await?, shared: None }
+            }
+            Err(Fault::Unknown) => {
+                session.wait_reconnect(link).await;
+                Box::pin(self.list_shared(session)).await?
+            }
+            Err(fault) => return Err(self.interruption(fault)),
+        };
+        Ok(Some((created, Some(view))))
     }
 
     /// Handles a refused create: makes the directory if it was missing.
@@ -208,6 +210,23 @@ impl LockAttempt {
                 Err(Fault::Unknown) => session.wait_reconnect(&link).await,
                 Err(fault) => return Err(self.interruption(fault)),
             }
+        }
+    }
+}
+
+/// Waits until the attempt may send its create, and returns the link for it. The create must follow without an await.
+async fn link_in_turn(session: &Session, place: Option<&Place>) -> Result<Arc<BatchedLink>, Interruption> {
+    loop {
+        if let Some(place) = place {
+            place.turn().await;
+        }
+        let link = session.link().await.map_err(|_| Interruption::Requeue)?;
+        // Stay out of the queue while the server is too slow for a lease, because the node could only block other clients
+        // (`session/slow_server.rs`).
+        if link.is_late() && !session.is_confirmed() {
+            Box::pin(session.confirm()).await.map_err(|_| Interruption::Requeue)?;
+        } else if place.is_none_or(Place::use_turn) {
+            return Ok(link);
         }
     }
 }

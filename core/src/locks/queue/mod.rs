@@ -4,7 +4,8 @@
 //!    server answers a session's requests in order, so the list contains the new node: a free lock costs one round trip. The uuid
 //!    identifies the attempt even if the replies are lost. If this client has lost the lock before and the lost node is ready to
 //!    be deleted, send that delete first (`session/orphans/lost_nodes.rs`). If another attempt of this client is already waiting,
-//!    skip the listing for now, because this attempt must wait too.
+//!    skip the listing for now, because this attempt must wait too. The nodes of one client get the order of its calls
+//!    (`call_order.rs`).
 //! 2. If the directory is missing, group commit creates it in one transaction with the node, which is then first without a list. If
 //!    that fails with `NoNode`, create the directory and its parents, then repeat step 1.
 //! 3. If the connection is lost, send a quorum sync over the new one (`Link::quorum_sync`), then look for the uuid. If it is found, go on
@@ -35,6 +36,7 @@
 
 mod behind_own;
 mod blocker;
+mod call_order;
 mod enqueue;
 mod gap;
 pub(crate) mod inspect;
@@ -61,6 +63,7 @@ use crate::path::{ZnodePath, name_of};
 use crate::session::{Fault, Names, Refusal, Search, Session, SharedListing, Waiting};
 
 pub(crate) use blocker::{Blocker, identity, is_connected};
+use call_order::{Place, Ticket};
 pub(crate) use inspect::without_lookalikes;
 use inspect::{Contender, Queue};
 use node_name::{Kind, Scheme};
@@ -83,6 +86,10 @@ pub(crate) struct LockAttempt {
     /// The number of directories that were created in one transaction with the attempt's latest node.
     pub(crate) created_directories: usize,
     pub(crate) read_ahead: Option<Box<ReadAhead>>,
+    /// Whether the attempt keeps its place among this client's calls. A try does not: behind a misplaced node it would fail, although
+    /// the lock may be free.
+    pub(crate) is_ordered: bool,
+    ticket: Option<Ticket>,
     retry: Retry,
     own_node: Option<OwnNode>,
     on_behind: Option<OnBehind>,
@@ -173,6 +180,8 @@ impl LockAttempt {
             search: Search::new(1),
             created_directories: 0,
             read_ahead: None,
+            is_ordered: true,
+            ticket: None,
             own_node: None,
             on_behind: None,
             work: None,
@@ -183,6 +192,7 @@ impl LockAttempt {
     /// Sets whether the attempt waits for others. By default it does.
     pub(crate) fn retry(mut self, retry: Retry) -> LockAttempt {
         self.retry = retry;
+        self.is_ordered = !retry.is_never();
         self
     }
 
@@ -227,9 +237,19 @@ impl LockAttempt {
         self.context.spawn(async move { node.delete(&directory).await });
     }
 
+    /// Enters the line of this client's calls. The attempt keeps its first ticket, so that it has the same place after a lost session.
+    fn enter_line(&mut self) -> Option<Place> {
+        let ticket = || Ticket::new(&self.context, &self.directory);
+        self.is_ordered.then(|| self.ticket.get_or_insert_with(ticket).enter())
+    }
+
     /// Queues and waits for the lock within one session (steps 1 to 6).
-    async fn contend(&mut self, session: &Arc<Session>) -> Result<Option<Guard>, Interruption> {
-        let (own, mut state) = Box::pin(self.enqueue(session)).await?;
+    async fn contend(
+        &mut self,
+        session: &Arc<Session>,
+        place: Option<Place>,
+    ) -> Result<Option<Guard>, Interruption> {
+        let (own, mut state) = Box::pin(self.enqueue(session, place)).await?;
         let mut queued = Queued {
             attempt: self,
             session,
@@ -289,8 +309,9 @@ impl LockAttempt {
 impl Attempt for LockAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
         loop {
+            let place = self.enter_line();
             let session = self.context.session(Retry::UntilDone).await?;
-            match self.contend(&session).await {
+            match self.contend(&session, place).await {
                 Ok(guard) => return Ok(guard),
                 Err(Interruption::Requeue) => self.leave_in_background(),
                 Err(Interruption::Fatal(error)) => return Err(error),

@@ -176,6 +176,7 @@ impl PermitAttempt {
         let mut gate_attempt =
             LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
         gate_attempt.identity = request.identity.clone();
+        gate_attempt.is_ordered = !retry.is_never();
         gate_attempt.search = Search::new(GATE_LEVELS);
         gate_attempt.read_ahead = Some(Box::new(ReadAhead::new(path.clone(), leases.clone())));
         let gate_attempt = match retry.is_never() || options.is_some() {
