@@ -120,20 +120,6 @@ impl<T: Send + 'static> Op<T> {
         Op::starting_with_options(runtime, move |deadline, _| start(deadline))
     }
 
-    /// Like [`starting`](Op::starting), but if there is an `event`, waits for it or for the deadline before calling `start`.
-    pub(crate) fn starting_after(
-        runtime: &Runtime,
-        event: Option<impl Future<Output = ()> + Send + 'static>,
-        start: impl FnOnce(Deadline) -> Result<Answer<T>> + Send + 'static,
-    ) -> Op<T> {
-        let Some(event) = event else { return Op::starting(runtime, start) };
-        Op::new(runtime, move |deadline| async move {
-            deadline.run(event).await;
-            let answer = start(deadline)?;
-            answer.await.unwrap_or_else(|_| Err(lost_task_error()))
-        })
-    }
-
     /// Returns an operation as [`starting`](Op::starting) does, whose `start` also gets the options of an acquire.
     pub(crate) fn starting_with_options(
         runtime: &Runtime,

@@ -6,6 +6,7 @@
 mod support;
 
 mod balancer;
+mod call_order;
 mod counter;
 mod counter_outcomes;
 mod counter_records;

@@ -47,7 +47,7 @@ use tokio::sync::oneshot;
 
 use super::on_unreachable::{OnUnreachable, note_degraded, then};
 use crate::context::{Context, SharedContext};
-use crate::error::{ErrorCode, Result};
+use crate::error::{Error, ErrorCode, Result};
 use crate::metrics::{Instruments, Kind, labels};
 use crate::op::{Answer, Deadline, Op, spawned};
 use crate::path::ZnodePath;
@@ -427,9 +427,16 @@ impl RateLimiter {
             let (context, driver) = (context.clone(), driver.clone());
             ranges::PERMITS.check(permits)?;
             let runtime = context.runtime().clone();
-            Ok(Op::starting_after(&runtime, context.supervisor().first_session(), move |deadline| {
-                context.runtime().process().check()?;
-                enter(driver, context, deadline, limit)
+            Ok(Op::starting(&runtime, move |deadline| {
+                let Some(turn) = driver.early_calls.turn(&context) else {
+                    return enter(driver, context, deadline, limit);
+                };
+                Ok(spawned(&context.runtime().clone(), async move {
+                    let turn = deadline.run(turn).await;
+                    let answer = enter(driver, context, deadline, limit)?;
+                    drop(turn);
+                    answer.await.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered")))
+                }))
             }))
         })
     }

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::caller::{Caller, Grant, Verdict};
 use super::collisions::LimitConflicts;
+use super::early_calls::EarlyCalls;
 use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -29,6 +30,7 @@ const MAX_SLEEP: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 pub(crate) struct Driver {
+    pub(crate) early_calls: EarlyCalls,
     path: ZnodePath,
     ledger: Arc<Ledger<LimiterNode>>,
     scheduler: Mutex<Scheduler>,
@@ -41,7 +43,8 @@ pub(crate) struct Driver {
 impl Driver {
     pub(super) fn new(path: &ZnodePath, ledger: Arc<Ledger<LimiterNode>>, scheduler: Scheduler) -> Driver {
         let (scheduler, stopped) = (Mutex::new(scheduler), Mutex::default());
-        Driver { path: path.clone(), ledger, scheduler, wake: Notify::new(), stopped }
+        let early_calls = EarlyCalls::default();
+        Driver { early_calls, path: path.clone(), ledger, scheduler, wake: Notify::new(), stopped }
     }
 
     /// Returns whether the limiter was not used for a while.

@@ -4,6 +4,7 @@ mod caller;
 mod collisions;
 mod driver;
 mod drivers;
+mod early_calls;
 mod permit_cache;
 mod prefetch;
 mod scheduler;
