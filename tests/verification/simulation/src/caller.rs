@@ -4,6 +4,7 @@ use std::fmt::{self, Debug, Display};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::timeout;
 use zkcoord::{Client, ErrorCode, Op, Result};
@@ -14,6 +15,7 @@ use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, up_to};
 use crate::stored::Period;
+use crate::workloads::call_order::Grants;
 use crate::workloads::span::Span;
 
 /// One task of a program.
@@ -34,6 +36,8 @@ pub struct Caller {
     pub marks: Option<String>,
     /// Set when the program's service is to end. The service holds a receiver until it has.
     pub service: Arc<watch::Sender<bool>>,
+    /// The locks that the program's tasks were granted.
+    pub grants: Arc<Mutex<Grants>>,
 }
 
 /// The time for which a caller waits for a call.

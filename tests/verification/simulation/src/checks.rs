@@ -36,6 +36,8 @@ checks! {
     NoInternalError,
     // run.rs
     NoTaskIsLeft, NoNodeIsLeft, NoDirectoryIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
+    // call_order.rs
+    OrderOfCalls,
     // connections.rs
     WaitersDoNotWrite, SilentAddressLosesNothing, EmptyServerIsRefused, RestoreIsNoticed, RestoreRevivesNoLock,
     RestoreDropsReservations, HistoryOutlastsAnEmptyServer, WaiterLeavesALoneServer,

@@ -42,6 +42,7 @@ pub async fn connect(plan: &Plan, grace: Millis) -> Caller {
                     own_timeout: None,
                     marks: None,
                     service: Arc::default(),
+                    grants: Arc::default(),
                 };
             }
             Err(error) => world::note(format_args!("cannot connect: {error}")),

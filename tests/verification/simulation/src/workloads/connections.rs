@@ -11,7 +11,7 @@ use zkcoord_world::{self as world, Host, sleep};
 
 use super::span::value;
 use super::{Workload, reconnects};
-use crate::caller::Caller;
+use crate::caller::{Caller, Patience};
 use crate::program;
 use crate::random::{chance, up_to};
 
@@ -23,7 +23,8 @@ pub struct Connections;
 
 impl Workload for Connections {
     fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
-        async { drop(value(caller.call("acquire", caller.client.mutex(HELD).acquire()).await, &[])) }.boxed()
+        let acquire = caller.client.mutex(HELD).acquire();
+        async { drop(value(caller.acquire("acquire", HELD, acquire, Patience::random()).await, &[])) }.boxed()
     }
 
     fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {

@@ -1,6 +1,7 @@
 //! The calls of each recipe, with a specification that shares no code with the core.
 
 mod bursts;
+pub mod call_order;
 mod connections;
 mod controlled_jobs;
 mod counter;
@@ -87,6 +88,7 @@ const ALL: &[Choice] = &[
     ("semaphore", |plan| Arc::new(locks::Locks::new(locks::Recipe::Semaphore, plan))),
     ("multi-mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Several, plan))),
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
+    ("call-order", |plan| Arc::new(call_order::Batches::new(plan))),
     ("untold", |_| Arc::new(untold::Untold::new())),
     ("connections", |_| Arc::new(connections::Connections)),
     ("short-lived", |plan| Arc::new(short_lived::ShortLived::new(plan))),

@@ -10,7 +10,7 @@ use std::ops::RangeInclusive;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use zkcoord::{ErrorCode, Op, SweepOptions, Turn};
+use zkcoord::{ErrorCode, Guard, Op, SweepOptions, Turn};
 use zkcoord_ensemble::{Commit, Millis, SessionId};
 use zkcoord_world::{self as world, Host};
 
@@ -55,6 +55,11 @@ async fn call<T: Debug + Send + 'static>(caller: &Caller, what: &str, path: &str
     value(caller.trying().call(format!("{what} {path}"), op).await, ERRORS)
 }
 
+async fn acquire(caller: &Caller, path: &str) -> Option<Guard> {
+    let (what, op) = (format!("acquire {path}"), caller.client.mutex(path).acquire());
+    value(caller.trying().acquire(what, path, op, Patience::random()).await, ERRORS)
+}
+
 /// Makes a directory of the node at `path`.
 async fn use_below(caller: &Caller, path: &str) -> Option<()> {
     let client = &caller.client;
@@ -76,7 +81,7 @@ async fn use_below(caller: &Caller, path: &str) -> Option<()> {
         }
         kind => {
             let lock = if kind < 4 { path.to_owned() } else { format!("{path}/lock") };
-            let guard = call(caller, "acquire", &lock, client.mutex(&lock).acquire()).await?;
+            let guard = acquire(caller, &lock).await?;
             call(caller, "release", &lock, guard.release()).await
         }
     }
@@ -109,8 +114,7 @@ impl Nested {
             }
             2 => self.write(caller, "count", path, client.window_counter(path, millis(500), 5).add(1)).await,
             _ => {
-                let guard =
-                    call(caller, "guard", path, client.mutex(format!("/guards/{order}")).acquire()).await?;
+                let guard = acquire(caller, &format!("/guards/{order}")).await?;
                 if deletes {
                     call(caller, "guarded delete", path, guard.delete(path, None)).await
                 } else if chance(0.5) {

@@ -120,7 +120,11 @@ impl Untold {
             Recipe::Several => client.multi_mutex([PATH, "/other"]).acquire(),
             _ => client.mutex(PATH).acquire(),
         };
-        let mut guard = value(caller.call_with("acquire", acquire(), patience(caller)).await, &[])?;
+        let outcome = match self.recipe {
+            Recipe::Handoff => caller.call_with("acquire", acquire(), patience(caller)).await,
+            _ => caller.acquire("acquire", PATH, acquire(), patience(caller)).await,
+        };
+        let mut guard = value(outcome, &[])?;
         if matches!(self.recipe, Recipe::Handoff | Recipe::Reentrant) {
             // An earlier guard of the same node has listened, which tells this holder nothing.
             guard.on_lost(drop).ok()?;

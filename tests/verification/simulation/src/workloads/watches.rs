@@ -11,7 +11,7 @@ use zkcoord_world as world;
 
 use super::span::value;
 use super::{Workload, queues};
-use crate::caller::Caller;
+use crate::caller::{Caller, Patience};
 use crate::random::{chance, up_to};
 use crate::stored::Period;
 
@@ -138,8 +138,9 @@ impl Workload for Watches {
                 }
                 1 => _ = value(caller.call("set", client.value(VALUE).set(unique)).await, open),
                 2 => {
+                    let campaign = client.election(ELECTION).campaign();
                     let _guard =
-                        value(caller.call("campaign", client.election(ELECTION).campaign()).await, &[]);
+                        value(caller.acquire("campaign", ELECTION, campaign, Patience::random()).await, &[]);
                     world::sleep(up_to(caller.plan.pause)).await;
                 }
                 _ => {
