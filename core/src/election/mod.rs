@@ -178,6 +178,7 @@ impl Election {
     ///
     /// A call during an outage can lose the guard, like any check. If the session survives and the function of [`run`](Election::run)
     /// has not seen that loss, no other candidate can lead, so other threads and tasks get `true` again. The guard stays lost.
+    /// Once its [`check`](Guard::check) or one of its writes has failed with that loss, the result is `false` for the rest of the term.
     ///
     /// # Examples
     /// ```no_run

@@ -34,6 +34,8 @@ impl<T: 'static> OnceCallback<T> {
     pub(crate) fn add_to(self, list: &mut Vec<OnceCallback<T>>) {
         if list.len() == list.capacity() {
             list.retain(|callback| callback.0.lock().is_some());
+            // Make room for as many again. If only a few were removed, the next calls would otherwise scan the list too.
+            list.reserve(list.len());
         }
         list.push(self);
     }
@@ -56,5 +58,20 @@ mod tests {
         assert!(list.len() < 10);
         list.into_iter().for_each(|callback| callback.call(()));
         assert_eq!(receiver.iter().count(), 1);
+    }
+
+    #[test]
+    fn an_almost_full_list_is_not_scanned_for_each_callback() {
+        let mut list = Vec::with_capacity(1024);
+        list.extend((1..list.capacity()).map(|_| OnceCallback::new(|()| ())));
+        let mut scans = 0;
+        for _ in 0..1000 {
+            scans += usize::from(list.len() == list.capacity());
+            let callback = OnceCallback::new(|()| ());
+            let cancel = callback.canceller();
+            callback.add_to(&mut list);
+            cancel();
+        }
+        assert_eq!(scans, 1);
     }
 }

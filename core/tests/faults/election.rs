@@ -4,8 +4,8 @@
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use crate::support::{SHORT_SESSION, SetOnDrop, TIMEOUT, setting};
-use zkcoord::Client;
+use crate::support::{OUTLASTING_SESSION, SHORT_SESSION, Sandbox, SetOnDrop, TIMEOUT, granted, setting};
+use zkcoord::{Client, ErrorCode, Guard, State, unique_owner};
 use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
 const CANDIDATES: usize = 5;
@@ -74,4 +74,38 @@ fn a_new_leader_is_elected_although_the_last_one_keeps_its_lost_guard() {
 
     let empty = || observer.children("/election").unwrap().unwrap_or_default().is_empty();
     assert!(eventually(TIMEOUT, empty));
+}
+
+#[test]
+fn a_leader_does_not_lead_again_once_a_check_or_a_write_has_failed() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let [asking, checking, writing, waiting, late] = ["/a", "/b", "/c", "/d", "/e"].map(|path| {
+        let election = client.election(path);
+        let guard = granted(&mut election.campaign());
+        // The code below is outside of this block, as a thread of a pool is.
+        guard.open_block(unique_owner(), unique_owner());
+        (election, guard)
+    });
+    let write = |guard: &Guard| guard.create("/progress", "").timeout(TIMEOUT);
+    let assert_lost =
+        |outcome: zkcoord::Result<()>| assert_eq!(outcome.unwrap_err().code(), ErrorCode::LockLost);
+
+    let (session, probe) = (client.session_id().unwrap(), granted(&mut client.mutex("/probe").acquire()));
+    proxy.hold_replies(true);
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
+    assert_lost(write(&waiting.1).wait());
+    probe.lost().timeout(TIMEOUT).wait().unwrap();
+    assert!(!asking.1.is_held() && !late.1.is_held());
+    assert_lost(checking.1.check());
+    assert_lost(write(&writing.1).wait());
+    proxy.hold_replies(false);
+    let _renewed = granted(&mut client.mutex("/renewed").acquire());
+    assert_eq!(client.session_id().unwrap(), session, "the session lives");
+
+    let leads = [&asking, &checking, &writing, &waiting, &late].map(|(election, _)| election.is_leader());
+    assert_eq!(leads, [true, false, false, false, true]);
+    assert_lost(late.1.check());
+    assert!(!late.0.is_leader());
 }

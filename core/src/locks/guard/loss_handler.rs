@@ -10,6 +10,7 @@ use crate::locks::scope::{current_owners, thread_owner};
 use crate::runtime::ProcessBound;
 use crate::session::{Loss, TrackedNode};
 use crate::util::debug::debug_fields;
+use crate::util::few::Few;
 use crate::util::once_callback::OnceCallback;
 
 /// Represents a loss callback that has not returned. Until it is dropped, the nodes of the lost lock stay, for the grace period
@@ -33,9 +34,9 @@ impl LossHandler {
 #[derive(Debug)]
 struct HandledNodes {
     nodes: Vec<Arc<HeldNode>>,
-    /// While this listener exists, the lock is lost as soon as the lease ends. It is set for the program's loss handlers, but not
-    /// for those that a binding registers for itself.
-    _listener: Option<Listener>,
+    /// While these listeners exist, the lock is lost as soon as the lease ends. The program's loss handlers have one for each hold.
+    /// Those that a binding registers for itself have none.
+    _listeners: Few<Listener>,
 }
 
 impl Guard {
@@ -76,13 +77,11 @@ impl Guard {
     }
 
     pub(crate) fn new_loss_handler(&self, is_listener: bool) -> Result<LossHandler> {
-        let (holds, listener) = (&self.state.get()?.holds, is_listener.then(Listener::default));
+        let holds = &self.state.get()?.holds;
         let nodes: Vec<_> = holds.iter().map(|hold| hold.held_node().clone()).collect();
         nodes.iter().for_each(|node| node.loss_handlers().add());
-        if let Some(listener) = &listener {
-            holds.iter().for_each(|hold| hold.listen(listener));
-        }
-        Ok(LossHandler { _nodes: ProcessBound::new(HandledNodes { nodes, _listener: listener }) })
+        let listeners = holds.iter().filter(|_| is_listener).map(|hold| hold.listen()).collect();
+        Ok(LossHandler { _nodes: ProcessBound::new(HandledNodes { nodes, _listeners: listeners }) })
     }
 }
 
@@ -92,6 +91,12 @@ pub(super) fn note_failed_check(holds: &[Arc<Hold>], owners: &[u64]) {
     if holds.iter().all(|hold| hold.state() != HoldState::Released) {
         holds.iter().for_each(|hold| hold.note_failed_check(owners));
     }
+}
+
+/// Records that a check or a write under these holds has failed with their loss (`held/lapse.rs`, step 2).
+pub(super) fn note_loss_raised(holds: &[Arc<Hold>]) {
+    let lost = holds.iter().filter(|hold| matches!(hold.state(), HoldState::Lost(_)));
+    lost.for_each(|hold| hold.held_node().note_loss_raised());
 }
 
 impl Drop for HandledNodes {

@@ -14,7 +14,7 @@ use futures_util::future::select_all;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::held::HeldNode;
-use crate::locks::held::hold::{Hold, Listener};
+use crate::locks::held::hold::Hold;
 use crate::locks::held::write_order::WriteOrder;
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime};
@@ -26,6 +26,7 @@ use crate::util::once_callback::OnceCallback;
 
 pub(crate) use admission::Admission;
 pub use loss_handler::LossHandler;
+use loss_handler::note_loss_raised;
 pub(crate) use release::delete;
 
 /// A lock that is held, until it is released, dropped, or lost.
@@ -245,7 +246,7 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn is_held(&self) -> bool {
-        self.check().is_ok()
+        self.look().is_ok()
     }
 
     /// Checks that the lock is certainly held at this moment. Costs no round trip.
@@ -263,6 +264,11 @@ impl Guard {
     /// # Ok(()) }
     /// ```
     pub fn check(&self) -> Result<()> {
+        self.look().inspect_err(|_| note_loss_raised(self.holds()))
+    }
+
+    /// Like [`check`](Guard::check), for a caller that does not pass the error on to the program.
+    fn look(&self) -> Result<()> {
         let holds = &self.state.get()?.holds;
         if self.is_certain() {
             return Ok(());
@@ -365,12 +371,12 @@ impl Guard {
     pub fn lost(&self) -> Op<Loss> {
         Op::attempt(|| {
             let state = self.state.get()?;
-            let (holds, listener) = (state.holds.clone(), Listener::default());
+            let holds = state.holds.clone();
             // Wait on the thread for losses, because the worker may be busy when the lock is lost.
             let runtime = Runtime::for_losses().unwrap_or_else(|_| state.context.runtime().clone());
             Ok(Op::new(&runtime, |deadline| async move {
                 let timed_out = || Error::new(ErrorCode::Timeout, "the lock was not lost within the timeout");
-                holds.iter().for_each(|hold| hold.listen(&listener));
+                let _listeners: Few<_> = holds.iter().map(|hold| hold.listen()).collect();
                 let any = select_all(holds.iter().map(|hold| Box::pin(hold.lost())));
                 let lost = deadline.with_timeout_if_once(Duration::ZERO).run(any).await;
                 let (loss, ..) = lost.ok_or_else(timed_out)?;

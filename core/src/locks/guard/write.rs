@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::Guard;
-use super::loss_handler::note_failed_check;
+use super::loss_handler::{note_failed_check, note_loss_raised};
 use crate::error::{Error, ErrorCode};
 use crate::locks::held::guarded_write::{self, GuardedWrite};
 use crate::locks::scope::current_owners;
@@ -87,7 +87,8 @@ impl Guard {
                 self.note_failed_check();
             }
             // Refuse here, because after a release the lock's node may exist for a moment, and the server would accept the write.
-            state.holds.iter().try_for_each(|hold| hold.check_writable())?;
+            let writable = state.holds.iter().try_for_each(|hold| hold.check_writable());
+            writable.inspect_err(|_| note_loss_raised(&state.holds))?;
             Ok((state, path))
         });
         Op::attempt(|| {
@@ -103,6 +104,7 @@ impl Guard {
                     let written = guarded_write::run(&session, &holds, &path, write, ticket, deadline).await;
                     if written.as_ref().is_err_and(|error| error.code() == ErrorCode::LockLost) {
                         note_failed_check(&holds, &owners);
+                        note_loss_raised(&holds);
                     }
                     written
                 }

@@ -22,7 +22,8 @@ use crate::util::once_callback::OnceCallback;
 /// A value that a hold keeps alive, and drops when it ends.
 pub(crate) type Attachment = Box<dyn Any + Send + Sync>;
 
-/// Represents code that is waiting for the loss of a hold. It stays registered until it is dropped or the hold ends.
+/// Represents code that is waiting for the loss of a hold. It stays registered until it is dropped or the hold ends. The listeners
+/// of a hold are clones of one `Arc`, so adding and counting them takes constant time.
 pub(crate) type Listener = Arc<()>;
 
 /// The mutex's options for passing the lock to another task of this client when the guard is released.
@@ -59,7 +60,7 @@ pub(crate) struct Hold {
     handoff_target: OnceLock<(Arc<dyn HandoffTarget>, HandoffOptions)>,
     /// `true` while the hold counts as a loss handler, which delays the deletion of a lost node.
     handles_loss: AtomicBool,
-    listeners: Mutex<Vec<Weak<()>>>,
+    listeners: Mutex<Weak<()>>,
     attachments: Mutex<Vec<Attachment>>,
 }
 
@@ -221,14 +222,16 @@ impl Hold {
     }
 
     /// Registers a listener for the loss. While one is registered, the end of the lease loses the lock at once.
-    pub(crate) fn listen(&self, listener: &Listener) {
+    #[must_use]
+    pub(crate) fn listen(&self) -> Listener {
         let mut listeners = self.listeners.lock();
-        listeners.retain(|other| other.strong_count() > 0);
-        listeners.push(Arc::downgrade(listener));
+        let listener = listeners.upgrade().unwrap_or_default();
+        *listeners = Arc::downgrade(&listener);
         drop(listeners);
         if self.peek_loss().is_some() {
             self.held_node.note_listener_notified();
         }
+        listener
     }
 
     pub(super) fn is_listened_to(&self) -> bool {
@@ -236,7 +239,7 @@ impl Hold {
     }
 
     fn has_listener(&self) -> bool {
-        self.listeners.lock().iter().any(|listener| listener.strong_count() > 0)
+        self.listeners.lock().strong_count() > 0
     }
 
     /// Fails with `LOCK_LOST` if the hold was released or is known to be lost. Does not read the clock.

@@ -7,7 +7,8 @@
 //!    Otherwise the node stays held. A node that a recipe holds for its own use is lost at once.
 //! 2. If the check came from outside the block, such as from a health check, the block does not know of the loss. The lost node
 //!    is then *retained*: it is not deleted until its blocks end, check the guard or listen. `max_hold`, a resignation, and the
-//!    end of the node or its session also end the retention. The grace period begins only then (`grace.rs`).
+//!    end of the node or its session also end the retention. The grace period begins only then (`grace.rs`). A leader whose node is
+//!    retained still leads, unless a check or a write of its guard has failed with the loss, on whichever thread.
 //! 3. A function that ran during a lapse loses its lock if the program has seen the loss of any other lock of the client, because
 //!    it may have returned early for that reason. The loss of a job's lock affects only the jobs nested in that job.
 //! 4. A thread or task may acquire a mutex again that it has in fact kept through the lapse. It then waits for itself, with a
@@ -120,11 +121,20 @@ impl HeldNode {
         });
     }
 
+    /// Records that a check or a guarded write has failed with the loss.
+    pub(crate) fn note_loss_raised(&self) {
+        self.state.lock().is_loss_raised = true;
+    }
+
     /// Returns whether the node is retained under a renewed lease, so that no other client can have the lock. Returns `false` to
-    /// the blocks that retain it, which are identified by `owners`: they must learn of the loss.
+    /// the blocks that retain it, which are identified by `owners`: they must learn of the loss. Returns `false` to all once the
+    /// loss was raised, because the program then depends on a guard that stays lost.
     pub(crate) fn is_certainly_retained(&self, owners: &[u64]) -> bool {
-        let is_own_block = self.state.lock().blocks.iter().any(|owner| owners.contains(owner));
-        !is_own_block && self.is_retained() && self.session.is_alive()
+        let state = self.state.lock();
+        let (is_own_block, is_raised) =
+            (state.blocks.iter().any(|owner| owners.contains(owner)), state.is_loss_raised);
+        drop(state);
+        !is_own_block && !is_raised && self.is_retained() && self.session.is_alive()
     }
 
     /// Waits until the node is neither held nor retained.

@@ -16,6 +16,8 @@ pub(super) struct State {
     /// `true` if the lease has lapsed since the current guard was granted.
     pub(super) has_lapsed: bool,
     pub(super) is_loss_seen: bool,
+    /// `true` if a check or a guarded write has failed with the loss, which the code that does the work may have caught.
+    pub(super) is_loss_raised: bool,
     /// `true` if the node belongs to a job without nested jobs, so that its loss affects no other lock.
     pub(super) is_independent: bool,
 }

@@ -7,7 +7,7 @@ use std::thread;
 
 use super::{Seen, beside, grant, millis, session, settle};
 use crate::locks::held::HoldState;
-use crate::locks::held::hold::{Hold, Listener};
+use crate::locks::held::hold::Hold;
 use crate::session::{Loss, TrackedNode};
 use crate::util::once_callback::OnceCallback;
 use crate::util::time::BootInstant;
@@ -46,8 +46,7 @@ pub(super) fn a_look_a_listener_the_renewal_and_a_release_agree() {
     let (looker, callback) = (any_of(&[BLOCK, HEALTH_CHECK]), heard.callback(identity));
     let looking = perhaps(&hold, move |hold| [look(&hold, looker), look(&hold, looker)]);
     let listening = perhaps(&hold, |hold| {
-        let listener = Listener::default();
-        hold.listen(&listener);
+        let listener = hold.listen();
         hold.on_lost(OnceCallback::new(callback));
         listener
     });
@@ -83,8 +82,7 @@ pub(super) fn a_listener_is_told_in_time_of_the_lapse_after_a_renewal() {
     thread::sleep(millis(renewed));
     // The response is so late that 20 ms of the new lease are left.
     session.lease().extend(started + millis(renewed - 480));
-    let listener = Listener::default();
-    hold.listen(&listener);
+    let _listener = hold.listen();
     hold.on_lost(OnceCallback::new(heard.callback(move |_| started.until(BootInstant::now()))));
     thread::sleep(millis(1000));
     assert_eq!(heard.take(), [millis(renewed + 20)]);
