@@ -173,6 +173,8 @@ export declare class Guard {
   get tokens(): Outcome<NodeToken[]>
   /** Core's `Guard::node`. */
   get node(): string
+  /** Core's `Guard::is_held`. */
+  get isHeld(): boolean
   /** Core's `Guard::check`. */
   check(): Outcome<void>
   /** Core's `Guard::lease_remaining`, in milliseconds. */

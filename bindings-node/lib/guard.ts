@@ -1,6 +1,6 @@
 // A held lock.
 
-import type { LossHandler, Guard as NativeGuard, Outcome } from '../native.cjs'
+import type { LossHandler, Guard as NativeGuard } from '../native.cjs'
 import addon from '../native.cjs'
 import * as check from './arguments.js'
 import { defer } from './defer.js'
@@ -164,7 +164,8 @@ export class Guard {
 
   /** `true` if the lock is certainly held at this moment. Costs no round trip. */
   get isHeld(): boolean {
-    return 'value' in this.#look()
+    // Finding out who asks is slow, so that happens only after a failure, which is final.
+    return this.#native.isHeld || asCaller(() => this.#native.isHeld)
   }
 
   /**
@@ -182,13 +183,7 @@ export class Guard {
    * @throws {@link LockLostError} if it is not held any more, or may not be
    */
   check(): void {
-    unwrap(this.#look())
-  }
-
-  /** Checks the lock. Finding out who asks is slow, so that happens only after a failure, which is final. */
-  #look(): Outcome<void> {
-    const outcome = this.#native.check()
-    return 'value' in outcome ? outcome : asCaller(() => this.#native.check())
+    if (!this.#native.isHeld) unwrap(asCaller(() => this.#native.check()))
   }
 
   /**
@@ -302,15 +297,6 @@ export class Guard {
   }
 
   /**
-   * Sets the function to call when the guard is released or garbage collected.
-   *
-   * @internal
-   */
-  static onEnd(guard: Guard, callback: () => void): void {
-    guard.#hold.onEnd = callback
-  }
-
-  /**
    * Notes that the function with this owner asks for locks at these paths. If one of them is its own lost lock, the function knows of
    * the loss, although only a callback may have looked.
    *
@@ -318,7 +304,7 @@ export class Guard {
    */
   static noteAskedAgain(guard: Guard, owner: number, paths: string[]): void {
     if (guard.#native.peekLost() && paths.some((path) => guard.#native.covers(path))) {
-      addon.within([owner], () => guard.#native.check())
+      addon.within([owner], () => guard.#native.isHeld)
     }
   }
 
@@ -368,13 +354,11 @@ interface Hold {
   listener: number
   /** Keeps the node of a lost lock until the listeners of the signal have run. A guard whose signal was never read has none. */
   handler: LossHandler | undefined
-  onEnd?: () => void
 }
 
 function stopListening(hold: Hold): void {
   unlisten(hold.listener)
   hold.listener = 0
-  hold.onEnd?.()
   hold.handler?.end()
 }
 

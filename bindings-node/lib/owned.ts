@@ -1,8 +1,8 @@
 // Calls of the locks that belong to an owner: reentrant mutexes, and the sides of read/write locks.
 
-import { Guard } from './guard.js'
+import type { Guard } from './guard.js'
 import type { Limits } from './options.js'
-import { retainOwner, withOwner } from './owner.js'
+import { withOwner } from './owner.js'
 import { runHolding } from './run.js'
 
 /**
@@ -16,7 +16,7 @@ export function runOwned<T>(
   limits: Limits,
 ): Promise<T> {
   return withOwner(async (end) => {
-    // The use ends before the release, so that callbacks during that round trip do not share the owner.
+    // The scope ends before the release, so that callbacks during that round trip do not share the owner.
     const work = async (guard: Guard) => {
       try {
         return await fn(guard)
@@ -30,15 +30,4 @@ export function runOwned<T>(
       end()
     }
   })
-}
-
-/**
- * Keeps the current owner while an acquire waits, and then until its guard is released.
- *
- * @internal
- */
-export function keepingOwner<G extends Guard | null>(acquiring: Promise<G>): Promise<G> {
-  const end = retainOwner()
-  acquiring.then((guard) => (guard ? Guard.onEnd(guard, end) : end()), end)
-  return acquiring
 }

@@ -1,13 +1,19 @@
 // The owner of a lock. All callers share one thread, so an owner is an async context.
 //
-// A socket or a timer inherits its context for good. So an owner lasts only while it is in use.
+// A socket or a timer inherits its context for good. So a context has its owner only until the calls of `run` that
+// enclose it have ended. Calls that a callback makes never prolong that, or each handler of a backlog would pass the owner
+// on to the next.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 interface Owner {
   readonly id: number
-  /** Counts its running functions, its guards and its waiting calls. At 0, the owner has ended for good. */
-  uses: number
+  /** The calls of `run` or `asOwner` that enclose this context. */
+  readonly scopes: readonly Scope[]
+}
+
+interface Scope {
+  isOpen: boolean
 }
 
 const owners = new AsyncLocalStorage<Owner>()
@@ -44,7 +50,7 @@ let latest = 0
  * ```
  */
 export function asOwner<T>(fn: () => T): T {
-  return owners.run({ id: newOwner(), uses: Infinity }, fn)
+  return owners.run({ id: newOwner(), scopes: [{ isOpen: true }] }, fn)
 }
 
 /**
@@ -53,33 +59,18 @@ export function asOwner<T>(fn: () => T): T {
  * @internal
  */
 export function withOwner<T>(fn: (end: () => void) => T): T {
-  const owner = liveOwner() ?? { id: newOwner(), uses: 0 }
-  return owners.run(owner, fn, use(owner))
-}
-
-/**
- * Keeps the owner of the current async context until the returned function is called.
- *
- * @internal
- */
-export function retainOwner(): () => void {
-  const owner = liveOwner()
-  return owner ? use(owner) : () => {}
-}
-
-/** Adds a use, and returns an idempotent function that removes it. */
-function use(owner: Owner): () => void {
-  let isUsed = true
-  owner.uses++
-  return () => {
-    if (isUsed) owner.uses--
-    isUsed = false
-  }
+  const outer = liveOwner()
+  const scope = { isOpen: true }
+  // Leave out the scopes that have ended, or a chain of runs that start each other would grow forever.
+  const scopes = [...(outer?.scopes.filter(({ isOpen }) => isOpen) ?? []), scope]
+  return owners.run({ id: outer?.id ?? newOwner(), scopes }, fn, () => {
+    scope.isOpen = false
+  })
 }
 
 function liveOwner(): Owner | undefined {
   const owner = owners.getStore()
-  return owner?.uses ? owner : undefined
+  return owner?.scopes.some(({ isOpen }) => isOpen) ? owner : undefined
 }
 
 /**

@@ -94,6 +94,12 @@ impl Guard {
         self.0.node()
     }
 
+    /// Core's `Guard::is_held`.
+    #[napi(getter, catch_unwind)]
+    pub fn is_held(&self) -> bool {
+        self.0.is_held()
+    }
+
     /// Core's `Guard::check`.
     #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
     pub fn check(&self) -> Outcome<()> {

@@ -87,3 +87,18 @@ proxied('a leader leads again until its own function asks', async ({ client, pro
   })
   assert.deepEqual(answers, [false, true, false, false])
 })
+
+proxied('a leader leads again after a callback has read isHeld, but not after its check', async ({ client, proxy }) => {
+  const own = await client(SHORT_SESSION)
+  const election = own.election('/leader')
+  const fromTimer = (look: () => unknown) => new Promise((resolve) => setTimeout(() => resolve(look())))
+  const answers: unknown[] = []
+  await election.run(async (guard) => {
+    if (answers.length > 0) return
+    await lapse(own, proxy, async () => answers.push(await fromTimer(() => guard.isHeld)))
+    answers.push(await fromTimer(() => election.isLeader))
+    await fromTimer(() => assert.throws(guard.check))
+    answers.push(await fromTimer(() => election.isLeader))
+  })
+  assert.deepEqual(answers, [false, true, false])
+})

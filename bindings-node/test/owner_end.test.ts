@@ -37,40 +37,39 @@ for (const [name, make] of Object.entries(LOCKS)) {
     assert.equal(await sharesOwner(await asOwner(() => setup.run(openSocket)), lock), true)
   })
 
-  scenario(`a guard of ${name} keeps the owner until it is released`, async ({ client }) => {
+  scenario(`a guard of ${name} or a waiting call does not keep the owner`, async ({ client }) => {
     const { setup, lock } = locks(await client())
-    for (const acquire of [() => lock.acquire(), () => lock.tryAcquire()]) {
-      const [socket, guard] = await setup.run(async () => [openSocket(), await setup.run(acquire)] as const)
-      assert.equal(await sharesOwner(socket, lock), true)
-      await guard!.release()
-      assert.equal(await sharesOwner(socket, lock), false)
-    }
+    const [socket, guard] = await setup.run(async () => [openSocket(), await lock.acquire()] as const)
+    assert.equal(await socket(() => lock.tryAcquire()), null)
+    const [other, waiting] = await setup.run(() => [openSocket(), lock.acquire()] as const)
+    assert.equal(await sharesOwner(other, setup), false)
+    await guard.release()
+    await (await waiting).release()
   })
 
-  scenario(`a call that waits for ${name} keeps the owner until it fails`, async ({ client }) => {
-    const { setup, lock } = locks(await client())
-    await using _rival = await lock.acquire()
-    const abort = new AbortController()
-    const [socket, waiting] = await setup.run(async () => {
-      assert.equal(await lock.tryAcquire(), null)
-      await assert.rejects(lock.run(openSocket, { timeout: 0 }), AcquireTimeoutError)
-      return [openSocket(), lock.acquire({ signal: abort.signal })] as const
-    })
-    assert.equal(await sharesOwner(socket, setup), true)
-    abort.abort()
-    await assert.rejects(waiting, { name: 'AbortError' })
-    assert.equal(await sharesOwner(socket, setup), false)
-  })
-
-  scenario(`a run of ${name} that is not awaited keeps the owner for other tasks`, async ({ client }) => {
+  scenario(`a handler that began inside run can nest ${name}, and excludes later handlers`, async ({ client }) => {
     const { setup, lock } = locks(await client())
     const rival = await lock.acquire()
-    const [socket, handled] = await setup.run(() => {
+    const [handled] = await setup.run(() => {
       const socket = openSocket()
-      return [socket, lock.run(() => socket(() => lock.run(() => {}, { timeout: TIMEOUT })))] as const
+      const handle = async () => {
+        await lock.run(() => {}, { timeout: TIMEOUT })
+        assert.equal(await socket(() => lock.tryAcquire()), null)
+      }
+      return [socket(() => lock.run(handle))]
     })
     await Promise.all([rival.release(), handled])
-    assert.equal(await sharesOwner(socket, lock), false)
+  })
+
+  scenario(`the stack of a timeout at ${name} names the caller`, async ({ client }) => {
+    const { lock } = locks(await client())
+    await using _rival = await lock.acquire()
+    async function chargeOrder() {
+      await lock.acquire({ timeout: 50 })
+    }
+    const error = await asOwner(chargeOrder).catch((error) => error)
+    assert(error instanceof AcquireTimeoutError)
+    assert.match(error.stack!, /chargeOrder/)
   })
 
   scenario(`a later callback can nest runs of ${name}, and excludes the others`, async ({ client }) => {
@@ -83,11 +82,3 @@ for (const [name, make] of Object.entries(LOCKS)) {
     await socket(() => lock.run(handle))
   })
 }
-
-scenario('the guard of a plain mutex keeps no owner', async ({ client }) => {
-  const own = await client()
-  const lock = own.reentrantMutex('/lock')
-  const [socket, guard] = await lock.run(async () => [openSocket(), await own.mutex('/plain').acquire()] as const)
-  assert.equal(await sharesOwner(socket, lock), false)
-  await guard.release()
-})
