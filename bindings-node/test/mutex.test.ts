@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 
 import { AcquireTimeoutError, type Client, type Guard } from 'zkcoord'
 
-import { acquireAndAbort, eventually, LATENESS, scenario, TIMEOUT, timed } from './support.js'
+import { acquireAndAbort, eventually, LATENESS, proxied, scenario, TIMEOUT, timed } from './support.js'
 
 scenario('waiters are served in order of arrival', async ({ client, children }) => {
   const holder = await (await client()).mutex('/lock').acquire()
@@ -23,6 +23,16 @@ scenario('waiters are served in order of arrival', async ({ client, children }) 
   await holder.release()
   await Promise.all(waiting)
   assert.deepEqual(order, [0, 1, 2, 3])
+})
+
+proxied('the calls of one client start in order, with or without options', async ({ client, proxy }) => {
+  await proxy.holdReplies()
+  const own = await client({ wait: false })
+  const [numbers, order] = [[...Array(12).keys()], [] as number[]]
+  const options = [{}, { timeout: TIMEOUT }, { signal: new AbortController().signal }, { onQueued() {} }]
+  const runs = numbers.map((number) => own.mutex('/new/lock').run(() => order.push(number), options[number % 4]))
+  await Promise.all([...runs, proxy.holdReplies(false)])
+  assert.deepEqual(order, numbers)
 })
 
 scenario('tryAcquire acquires a free lock and does not wait for a held one', async ({ client, children }) => {

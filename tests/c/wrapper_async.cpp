@@ -53,6 +53,15 @@ static void a_callback_gets_the_outcome() {
     CHECK(theirs.inspect_async({}, use_future).get().contenders.size() == 1);
 }
 
+static void futures_are_granted_in_the_order_of_the_calls() {
+    auto client = Client::connect(hosts, zkcoord::Options().wait(false));
+    auto mutex = client.mutex("/ordered/new");
+    std::vector<std::future<Guard>> calls;
+    for (int i = 0; i < 12; i++) calls.push_back(mutex.acquire_async(30s, use_future));
+    // A later call that had the lock would keep it, and this one would time out.
+    for (auto &call : calls) CHECK(call.get().is_held());
+}
+
 static void a_cancelled_call_leaves_no_node() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mutex = client.mutex("/cancelled"), theirs = other.mutex("/cancelled");
@@ -389,6 +398,7 @@ static void a_wait_with_a_stop_token_in_a_callback_is_refused() {
 int main() {
     set_up("wrapper-async");
     RUN(a_callback_gets_the_outcome);
+    RUN(futures_are_granted_in_the_order_of_the_calls);
     RUN(a_cancelled_call_leaves_no_node);
     RUN(options_bound_the_queue_and_the_hold);
     RUN(callbacks_are_destroyed_and_may_throw);

@@ -27,6 +27,18 @@ async def test_a_free_lock_is_acquired_and_released(sandbox: Sandbox, client: ai
     assert sandbox.children("/a/lock") == []
 
 
+async def test_tasks_start_their_calls_in_order(client: aio.Client) -> None:
+    granted: list[int] = []
+
+    async def handle(number: int) -> None:
+        mutex = client.mutex("/new/lock")
+        async with mutex.acquire(timeout=TIMEOUT) if number % 2 else mutex:
+            granted.append(number)
+
+    await asyncio.gather(*map(handle, range(12)))
+    assert granted == list(range(12))
+
+
 async def test_async_with_mutex_is_short_for_acquire(sandbox: Sandbox, client: aio.Client) -> None:
     mutex = client.mutex("/lock")
     async with mutex as guard:
