@@ -8,13 +8,12 @@
 //! 5. A new host makes the last checks of the workload.
 
 use std::cell::RefCell;
+use std::panic;
 use std::sync::{Arc, Once};
 use std::time::Duration;
-use std::{panic, thread};
 
 use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
-use tokio::runtime::{Builder, RngSeed};
 use tokio::time::timeout;
 use zkcoord_ensemble::{Ensemble, Millis};
 use zkcoord_world::{self as world, Detail, History, Host, Violation};
@@ -49,25 +48,7 @@ pub fn run(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
             print(info);
         }));
     });
-    on_virtual_time(seed, async || run_here(seed, workloads, detail).await)
-}
-
-/// Runs a function with all chance seeded. It gets a new thread, so that no run leaves anything to the next.
-pub fn on_virtual_time<T: Send>(seed: u64, work: impl AsyncFnOnce() -> T + Send) -> T {
-    let run = move || {
-        fastrand::seed(seed);
-        let mut builder = Builder::new_current_thread();
-        builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
-        builder.build().expect("a runtime is made").block_on(work())
-    };
-    thread::scope(|scope| {
-        let thread = thread::Builder::new().name(format!("seed {seed}")).stack_size(16 << 20);
-        thread
-            .spawn_scoped(scope, run)
-            .expect("a thread starts")
-            .join()
-            .expect("the simulator does not panic")
-    })
+    world::on_virtual_time(seed, async || run_here(seed, workloads, detail).await)
 }
 
 async fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {

@@ -24,8 +24,10 @@ pub mod traffic;
 
 use std::cell::RefCell;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
+use tokio::runtime::{Builder, RngSeed};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 use zkcoord_ensemble::{Ensemble, Millis};
@@ -66,7 +68,25 @@ fn with<T>(work: impl FnOnce(&mut World) -> T) -> T {
     WORLD.with_borrow_mut(|world| work(world.as_mut().expect("the world of this thread has begun")))
 }
 
-/// Gives the current thread a world. It must run a tokio runtime whose clock is paused.
+/// Runs a function with all chance seeded. It gets a new thread, so that no run leaves anything to the next.
+pub fn on_virtual_time<T: Send>(seed: u64, work: impl AsyncFnOnce() -> T + Send) -> T {
+    let run = move || {
+        fastrand::seed(seed);
+        let mut builder = Builder::new_current_thread();
+        builder.enable_time().start_paused(true).rng_seed(RngSeed::from_bytes(&seed.to_le_bytes()));
+        builder.build().expect("a runtime is made").block_on(work())
+    };
+    thread::scope(|scope| {
+        let thread = thread::Builder::new().name(format!("seed {seed}")).stack_size(16 << 20);
+        thread
+            .spawn_scoped(scope, run)
+            .expect("a thread starts")
+            .join()
+            .expect("the simulator does not panic")
+    })
+}
+
+/// Gives the current thread a world. Call it inside [`on_virtual_time`].
 pub fn begin(setup: Setup, ensemble: Ensemble, detail: Detail) {
     let changed = Arc::new(Notify::new());
     tokio::spawn(drive(changed.clone()));
