@@ -23,7 +23,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
-use super::{BatchedLink, Fault, Link, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent};
+use super::{BatchedLink, Fault, Link, LinkState, Loss, LossHandlers, Refusal, Session, Watch, WatchEvent};
 use crate::runtime::{Runtime, restarted, spawn};
 use crate::util::hash::FastMap;
 use crate::util::time::BootInstant;
@@ -40,6 +40,8 @@ const WATCH_AFTER_WITH_LISTENER: Duration = Duration::from_millis(50);
 
 /// The longest time between two checks while a node is held or a caller waits.
 const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(200);
+
+const DRAIN_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The session's view of a held node. It is a trait, so that the session does not depend on `locks/`.
 pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
@@ -328,6 +330,8 @@ pub(super) async fn renew_lease(session: Arc<Session>) {
             } else if session.lease.needs_heartbeat(last, period.saturating_sub(interval)) {
                 last_heartbeat = Some((link.number(), BootInstant::now()));
                 spawn(send_heartbeat(link));
+            } else if should_lift_cap(&link) {
+                drain_and_cut(&session, link).await;
             }
         }
         for tracked in lease_keeper.begin_watches() {
@@ -337,24 +341,41 @@ pub(super) async fn renew_lease(session: Arc<Session>) {
 }
 
 async fn send_heartbeat(link: Arc<BatchedLink>) {
-    let sent = BootInstant::now();
-    match link.heartbeat().await {
-        // Reconnect if the heartbeat fails. A leader that believes that the session has moved refuses every write over this link.
-        Err(Fault::Unknown) => link.cut(),
-        Ok(()) if should_lift_cap(&link, sent.until(BootInstant::now())) => link.cut(),
-        _ => {}
+    // Reconnect if the heartbeat fails. A leader that believes that the session has moved refuses every write over this link.
+    if let Err(Fault::Unknown) = link.heartbeat().await {
+        link.cut();
     }
 }
 
 /// Returns whether to reconnect because a long silence still caps the lease. Only a handshake lifts the cap early
 /// (`link/lease.rs`), and without one, two pauses of the server would add up. The server must be fast again, and the link not
 /// new, so that a slow server gets no series of handshakes.
-fn should_lift_cap(link: &Link, round_trip: Duration) -> bool {
+fn should_lift_cap(link: &Link) -> bool {
     let timeout = link.session_timeout();
+    let is_fast = || {
+        let has_recent_write = !link.lease().needs_heartbeat(None, timeout / 8);
+        has_recent_write && link.write_latency().is_some_and(|latency| latency < timeout / 40)
+    };
     link.resumes_sessions()
-        && round_trip < timeout / 40
         && link.age() > timeout / 4
         && link.lease().is_capped_by_long_silence()
+        && is_fast()
+}
+
+/// Ends a healthy link once its requests are answered, so that no write is left with an unknown outcome. New calls wait for the
+/// next link.
+async fn drain_and_cut(session: &Session, link: Arc<BatchedLink>) {
+    session.set_link_state(LinkState::Silent(link.clone()));
+    let drained = async {
+        while link.awaits_response() && !link.has_ended() {
+            tokio::time::sleep(DRAIN_CHECK_INTERVAL).await;
+        }
+    };
+    let _drained_or_slow = tokio::time::timeout(link.session_timeout() / 8, drained).await;
+    // A session that is being closed needs its link for the close request.
+    if !session.is_gone() {
+        link.cut();
+    }
 }
 
 /// Watches a held node, and declares it lost when another client deletes it. `watch` is an existing watch on the node, if one
@@ -426,7 +447,7 @@ impl Session {
             id: 1,
             lease,
             ephemerals: Arc::default(),
-            link_state: tokio::sync::watch::Sender::new(super::LinkState::Unlinked),
+            link_state: tokio::sync::watch::Sender::new(LinkState::Unlinked),
             is_closed: AtomicBool::new(false),
             lease_keeper: LeaseKeeper::default(),
             lapses: Default::default(),
