@@ -7,15 +7,15 @@ use std::time::Duration;
 
 /// After this silence the client looks for another connection: `dead-connection`.
 pub(super) const SILENCE: Delay = Delay::fraction(1, 4);
-/// This silence ends a link while a new one can still save the lease: `silent-proxy`.
-pub(super) const LONGEST_SILENCE_WITH_LEASE: Delay = Delay::fraction(1, 2);
+/// After a recent move, a holder leaves at this silence, without a probe: `silent-proxy`, and a second `stall` for a crowd.
+pub(super) const SILENCE_AFTER_MOVE: Delay = Delay::fraction(3, 8);
 /// This silence ends a link while a new one can still save the session: `silent-proxy`.
 pub(super) const LONGEST_SILENCE: Delay = Delay::fraction(5, 8);
 /// The same with TLS or SASL, whose handshakes at a very slow server would outlast the session: `late-7`.
 pub(super) const LONGEST_SILENCE_IF_SECURED: Delay = Delay::fraction(1, 1);
 /// After this silence, such a client repeats no refused probe, which would take a connection that another has freed: `stall`.
 pub(super) const LAST_PROBE_IF_SECURED: Delay = Delay::fraction(3, 4);
-/// For this long after a move, a client does not leave a slow link without a probe: `five-pauses`.
+/// For this long after a move, a client is more patient with a slow link: `five-pauses`.
 pub(super) const RECENT_MOVE: Delay = Delay::fraction(6, 1);
 /// A link that responds within this time is fast enough to keep: `five-pauses`.
 pub(super) const FAST_ROUND_TRIP: Delay = Delay::fraction(1, 8);
