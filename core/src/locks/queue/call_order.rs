@@ -4,7 +4,8 @@
 //! connection. No retry has to preserve the order, because the result is checked here:
 //!
 //! 1. A call takes a [`Ticket`] when it starts, and enters the *line* of its client's calls for that lock.
-//! 2. It sends its create once the calls before it have sent theirs. It does not wait for their responses.
+//! 2. It sends its create once the calls before it have sent theirs. It does not wait for their responses, unless one of them
+//!    is known to create the directory too. Creates that race with the directory's would often be refused, and so reordered.
 //! 3. When the outcome of its create is known, it waits until it is first in line.
 //! 4. If it has a node that is not older than those of the calls before it, it leaves the line and waits in the lock's queue.
 //! 5. Otherwise it is *recalled*, and so are all calls behind it. They delete their nodes and go on at step 2. No node therefore
@@ -49,6 +50,8 @@ struct Line {
     unsent_from: u64,
     /// The `czxid` of the last node that was found to be in order.
     last_czxid: i64,
+    /// The last call that sent the directory along with its create.
+    creates_directory: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -70,8 +73,12 @@ impl Line {
 
     /// Returns whether the call may send its create now (steps 2 and 6).
     fn has_turn(&self, number: u64) -> bool {
+        let awaits_directory =
+            self.creates_directory.is_some_and(|other| other < number && self.calls.contains_key(&other));
         self.calls.range(self.unsent_from..).next().is_some_and(|(next, call)| {
-            *next == number && (call.reorderings < MAX_REORDERINGS || self.is_first(number))
+            *next == number
+                && !awaits_directory
+                && (call.reorderings < MAX_REORDERINGS || self.is_first(number))
         })
     }
 
@@ -147,6 +154,11 @@ impl Place {
             line.wake_next_to_send();
         }
         has_turn
+    }
+
+    /// Makes the later calls wait with their creates until this one has left the line (step 2).
+    pub(super) fn note_creates_directory(&self) {
+        self.0.line.lock().creates_directory = Some(self.0.number);
     }
 
     /// Waits for the calls before this one, and returns whether its node is in order. If not, the call is recalled. `czxid` is `None`

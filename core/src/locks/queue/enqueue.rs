@@ -28,7 +28,7 @@ impl LockAttempt {
         let positions = self.own_positions(session);
         let (own, view) = loop {
             let link = link_in_turn(session, place.as_ref()).await?;
-            let created = self.create(session, &link, positions.as_deref()).await?;
+            let created = self.create(session, &link, positions.as_deref(), place.as_ref()).await?;
             let is_in_order = match &place {
                 Some(place) => place.is_in_order(created.as_ref().map(|(own, _)| own.czxid)).await,
                 None => true,
@@ -85,6 +85,7 @@ impl LockAttempt {
         session: &Arc<Session>,
         link: &Arc<BatchedLink>,
         positions: Option<&OwnPositions>,
+        place: Option<&Place>,
     ) -> Result<Option<(Created, Option<View>)>, Interruption> {
         let lists = !positions.is_some_and(OwnPositions::has_waiter);
         // Defer the create if another attempt of this client will soon hold the lock, so that it can be sent with that attempt's
@@ -107,6 +108,10 @@ impl LockAttempt {
         self.created_directories = 0;
         let create =
             link.create_grouped(self.directory.child(&name_prefix), self.identity.clone(), grouping, search);
+        // Hold the later calls back only if they must wait for this one anyway. Readers and a semaphore's callers need not.
+        if create.expects_new_directory() && self.kind != Kind::Read && self.work.is_none() {
+            place.inspect(|place| place.note_creates_directory());
+        }
         let lists = lists && !create.expects_new_directory();
         let listing = lists.then(|| match &mut self.read_ahead {
             None => Either::Left(link.children_grouped(&self.directory)),
