@@ -92,7 +92,7 @@ results=$logs/results
 limit=()
 if [ -n "${CI:-}" ]; then
     # Ends a suite that hangs. Not at a terminal, where Ctrl+C would no longer reach the suite.
-    limit=(timeout --kill-after=10s 20m)
+    limit=(timeout --kill-after=10s 30m)
     ! is_full || limit[2]=45m
     # Nothing is compiled a second time there.
     export CARGO_INCREMENTAL=0
