@@ -23,6 +23,9 @@ fi
 [ $# = 0 ] || selection+=(--tests-regex "^($(tr ' ' '|' <<<"$*"))[.]")
 
 build
+# The parts of this suite share their folder and their report, so they take turns.
+exec {lock}>.build/c.lock
+flock $lock
 cmake -S tests/c -B "$programs" -DLIBRARIES="$target/debug" -DFULL="${ZKCOORD_FULL:-}" -DCMAKE_TARGET_MESSAGES=OFF --log-level=WARNING
 nice cmake --build "$programs" --parallel "$(nproc)" --target "${@:-all}"
 

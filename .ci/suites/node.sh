@@ -63,6 +63,9 @@ if [ "${1:-}" = check ]; then
     finish node
     exit
 fi
+# The parts of this suite share their folder and their report, so they take turns.
+exec {lock}>.build/node.lock
+flock $lock
 rm -rf $package/dist-test
 tool tsc --project test
 if [ "${1:-}" = test ]; then
