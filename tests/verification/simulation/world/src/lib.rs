@@ -70,6 +70,8 @@ fn with<T>(work: impl FnOnce(&mut World) -> T) -> T {
 
 /// Runs a function with all chance seeded. It gets a new thread, so that no run leaves anything to the next.
 pub fn on_virtual_time<T: Send>(seed: u64, work: impl AsyncFnOnce() -> T + Send) -> T {
+    // Take the place of the core's exit handler, which would close the clients of finished runs on a thread that has no world.
+    zkcoord_at_exit::at_exit(|| {});
     let run = move || {
         fastrand::seed(seed);
         let mut builder = Builder::new_current_thread();
