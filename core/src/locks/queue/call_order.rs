@@ -86,6 +86,11 @@ impl Line {
         self.calls.range_mut(self.unsent_from..).take(1).for_each(|(_, call)| call.wake());
     }
 
+    /// Wakes the calls together, so that their creates share one listing. If each woke the next, they would be sent in many batches.
+    fn wake_unsent(&mut self) {
+        self.calls.range_mut(self.unsent_from..).for_each(|(_, call)| call.wake());
+    }
+
     /// Recalls the calls from `number` on that have sent their creates (step 5).
     fn recall_from(&mut self, number: u64, is_reordering: bool) {
         if number < self.unsent_from {
@@ -156,7 +161,7 @@ impl Place {
         has_turn
     }
 
-    /// Makes the later calls wait with their creates until this one has left the line (step 2).
+    /// Makes the later calls wait with their creates until this one has its node, or has given up (step 2).
     pub(super) fn note_creates_directory(&self) {
         self.0.line.lock().creates_directory = Some(self.0.number);
     }
@@ -171,6 +176,9 @@ impl Place {
             // Readers may share a `czxid`.
             Some(czxid) if czxid >= line.last_czxid => {
                 line.last_czxid = czxid;
+                if line.creates_directory.take_if(|creator| *creator == number).is_some() {
+                    line.wake_unsent();
+                }
                 true
             }
             _ => {
