@@ -41,15 +41,17 @@ pub(super) fn peek(
     }))
 }
 
-pub(super) fn try_acquire(
+/// Asks for permits without waiting for them to become free. `caller` decides the form of the answer.
+pub(super) fn try_acquire<T: Send + 'static>(
     driver: &Arc<Driver>,
     context: Arc<Context>,
     permits: u64,
     deadline: Deadline,
     choice: OnUnreachable,
-) -> Result<Answer<bool>> {
+    caller: impl FnOnce(oneshot::Sender<Result<T>>) -> Caller,
+) -> Result<Answer<T>> {
     let (answer, verdict) = oneshot::channel();
-    let waits = driver.enter(&context, permits, WaitLimit::None, choice, Caller::Trying(answer))?;
+    let waits = driver.enter(&context, permits, WaitLimit::None, choice, caller(answer))?;
     Ok(if waits { bound_single_try(context, deadline, choice, verdict.into()) } else { verdict.into() })
 }
 

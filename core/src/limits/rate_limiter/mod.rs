@@ -45,7 +45,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::on_unreachable::{OnUnreachable, note_degraded, then};
+use super::on_unreachable::{OnUnreachable, note_degraded};
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::metrics::{Instruments, Kind, labels};
@@ -195,7 +195,7 @@ impl RateLimiter {
     pub fn try_acquire(&self, permits: u64) -> Op<bool> {
         let choice = self.on_unreachable;
         self.limit(permits, Ok, move |driver, context, deadline| {
-            try_acquire(&driver, context, permits, deadline, choice)
+            try_acquire(&driver, context, permits, deadline, choice, Caller::Trying)
         })
         .counted(&self.instruments, |counts, outcome| {
             counts.count_decision(labels::Decision::of(outcome, |allowed| *allowed));
@@ -221,9 +221,10 @@ impl RateLimiter {
     pub fn check(&self, permits: u64) -> Op<Decision> {
         let choice = self.on_unreachable;
         self.limit(permits, self.fallback_decision(), move |driver, context, deadline| {
-            let tried = try_acquire(&driver, context.clone(), permits, deadline, choice)?;
-            let given = context.clone();
-            Ok(then(&context, tried, move |allowed| Ok(driver.decision(&given, permits, allowed?))))
+            try_acquire(&driver, context, permits, deadline, choice, |answer| Caller::Checking {
+                answer,
+                permits,
+            })
         })
         .counted(&self.instruments, |counts, outcome| {
             counts.count_decision(labels::Decision::of(outcome, |it| it.allowed));

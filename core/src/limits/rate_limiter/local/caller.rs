@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 use crate::error::{Error, ErrorCode, Result};
+use crate::limits::rate_limiter::decision::Decision;
 use crate::limits::rate_limiter::shared::Slot;
 use crate::stats::Recorder;
 use crate::util::time::Instant;
@@ -14,6 +15,11 @@ use crate::util::time::Instant;
 #[derive(Debug)]
 pub(crate) enum Caller {
     Trying(oneshot::Sender<Result<bool>>),
+    /// A caller of `check`, which tries once and wants the details.
+    Checking {
+        answer: oneshot::Sender<Result<Decision>>,
+        permits: u64,
+    },
     /// A caller of `acquire`. `budget` is how long it may wait.
     Waiting {
         answer: Recipient,
@@ -63,6 +69,7 @@ impl Caller {
     pub(crate) fn has_gone(&self) -> bool {
         match self {
             Caller::Trying(answer) => answer.is_closed(),
+            Caller::Checking { answer, .. } => answer.is_closed(),
             Caller::Waiting { answer: Recipient::Acquire(answer), .. } => answer.is_closed(),
             Caller::Waiting { answer: Recipient::Reserve(answer), .. } => answer.is_closed(),
         }
@@ -73,8 +80,13 @@ impl Caller {
         matches!(self, Caller::Waiting { answer: Recipient::Reserve(_), .. })
     }
 
-    /// Sends the verdict. `retry_after` tells when a number of permits become free.
-    pub(crate) fn answer(self, verdict: Verdict, retry_after: impl FnOnce(u64) -> Option<Duration>) {
+    /// Sends the verdict. `retry_after` tells when a number of permits become free, and `decision` describes their grant or refusal.
+    pub(crate) fn answer(
+        self,
+        verdict: Verdict,
+        retry_after: impl FnOnce(u64) -> Option<Duration>,
+        decision: impl FnOnce(u64, bool) -> Result<Decision>,
+    ) {
         let outcome = match verdict {
             Verdict::Granted => Ok(Some(Grant::default())),
             Verdict::Reserved(grant) => Ok(Some(grant)),
@@ -84,6 +96,9 @@ impl Caller {
         // Ignore a failed send. If the caller was cancelled just now, its permits still count as used.
         match self {
             Caller::Trying(answer) => drop(answer.send(outcome.map(|grant| grant.is_some()))),
+            Caller::Checking { answer, permits } => {
+                drop(answer.send(outcome.and_then(|grant| decision(permits, grant.is_some()))));
+            }
             Caller::Waiting { answer, permits, since, budget, waits } => {
                 match outcome {
                     Ok(Some(_)) => waits.success(since.elapsed()),

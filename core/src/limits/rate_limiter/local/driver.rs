@@ -206,7 +206,7 @@ impl Driver {
     }
 
     /// Builds the [`Decision`] for a call that asked for `permits`. `allowed` tells whether they were granted.
-    pub(crate) fn decision(&self, context: &Context, permits: u64, allowed: bool) -> Decision {
+    fn decision(&self, context: &Context, permits: u64, allowed: bool) -> Decision {
         let now = now(context);
         self.scheduler.lock().decision(permits, allowed, now)
     }
@@ -338,7 +338,8 @@ impl Driver {
     /// Sends each caller its verdict. Don't call this with the scheduler locked, because sending can run the caller's code.
     fn answer(&self, context: &Context, verdicts: impl IntoIterator<Item = (Caller, Verdict)>) {
         for (caller, verdict) in verdicts {
-            caller.answer(verdict, |permits| self.retry_after(context, permits));
+            let decision = |permits, allowed| Ok(self.decision(context, permits, allowed));
+            caller.answer(verdict, |permits| self.retry_after(context, permits), decision);
         }
     }
 }
@@ -346,7 +347,7 @@ impl Driver {
 /// Answers callers whose verdicts are all failures, as [`Driver::answer`] does.
 fn fail(verdicts: Vec<(Caller, Verdict)>) {
     for (caller, verdict) in verdicts {
-        caller.answer(verdict, |_| None);
+        caller.answer(verdict, |_| None, |_, _| Err(Error::internal("a failed call has no decision")));
     }
 }
 

@@ -11,6 +11,10 @@ const START: i64 = 1_700_000_000_000 * MS;
 
 type Answer = oneshot::Receiver<Result<bool>>;
 
+fn send(caller: Caller, verdict: Verdict) {
+    caller.answer(verdict, |_| None, |_, _| unreachable!("no test calls `check`"));
+}
+
 struct Simulation {
     reservations: Reservations,
     scheduler: Scheduler,
@@ -49,7 +53,7 @@ impl Simulation {
         let (sender, answer) = oneshot::channel();
         let caller = Caller::Trying(sender);
         match self.scheduler.try_answer(permits, wait_limit, self.now()) {
-            Some(verdict) => caller.answer(verdict, |_| None),
+            Some(verdict) => send(caller, verdict),
             None => self.scheduler.enqueue(permits, wait_limit, caller),
         }
         self.scheduler.wake_driver(true, self.now());
@@ -61,14 +65,14 @@ impl Simulation {
     fn run(&mut self) -> Step {
         for _ in 0..20 {
             let mut step = self.scheduler.step(self.now(), 1);
-            step.verdicts.drain(..).for_each(|(caller, verdict)| caller.answer(verdict, |_| None));
+            step.verdicts.drain(..).for_each(|(caller, verdict)| send(caller, verdict));
             let Some(request) = step.request.take() else { return step };
             let Now { instant, leader } = self.now();
             let (reservation, changed) =
                 self.reservations.apply(&request, leader.unwrap(), instant, boot_time(self.now)).unwrap();
             self.writes += u32::from(changed);
             for (caller, verdict) in self.scheduler.handle_answer(Ok(reservation), instant, 0.5) {
-                caller.answer(verdict, |_| None);
+                send(caller, verdict);
             }
         }
         panic!("request follows request: {:?}", self.scheduler);
@@ -307,7 +311,7 @@ fn an_error_fails_only_the_waiters_without_reserved_permits() {
     simulation.scheduler.enqueue(1, WaitLimit::Endless, Caller::Trying(sender));
     let error = Error::new(ErrorCode::BadData, "for the test");
     for (caller, verdict) in simulation.scheduler.handle_answer(Err(error), Instant::now(), 0.5) {
-        caller.answer(verdict, |_| None);
+        send(caller, verdict);
     }
     assert_eq!(failed.try_recv().unwrap().unwrap_err().code(), ErrorCode::BadData);
     simulation.run_at(1030);
