@@ -45,6 +45,9 @@ pub(super) const LAST_HEDGE: Delay = Delay::fraction(1, 16);
 
 /// An attempt that has had a response gets this long for the next: `queued-handshakes`, `handshake-then-silence`.
 pub(super) const NEXT_RESPONSE: Delay = Delay::fraction(3, 4);
+/// The same before a hedge, if a busy server has answered the resuming handshake. With less, a fleet's hedges lengthen a queue of 9 s
+/// until sessions expire. With more, the hedge comes too late for `slow-handshake-then-silence`.
+pub(super) const NEXT_RESPONSE_IF_BUSY: Delay = Delay::fraction(7, 8);
 /// After this time an attempt skips its probe, which does not renew the session: `stall` after `crashed-server`.
 pub(super) const LONGEST_PROBING: Delay = Delay::fraction(3, 8);
 /// One handshake for each address may take this long, to keep its place at a server that a large fleet has swamped.
