@@ -67,7 +67,7 @@ dist: setup   ## Build the packages of a release for Linux into dist/ (TARGETS="
 	@packaging/dist.sh $(TARGETS)
 bench: setup  ## Measure all that docs/performance.md shows, and draw its charts (PARTS="locks 10ms" for some of it)
 	@.ci/bench.sh publish $(PARTS)
-bench-quick: setup ## Measure speed beside Curator, kazoo and the limit (BENCH="lock add-16" for some of it)
+bench-quick: setup ## Measure speed beside Curator, kazoo and a minimal client (BENCH="lock add-16" for some of it)
 	@.ci/bench.sh $(BENCH)
 bench-counts: setup ## Count the instructions and allocations of each operation
 	@.ci/bench.sh counts

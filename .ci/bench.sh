@@ -2,7 +2,7 @@
 # Builds the contestants and runs the benchmarks against real ZooKeepers. See benches/README.md.
 #
 #     .ci/bench.sh [WORKLOAD]...       prints a table of these workloads, and writes the numbers to .build/bench/
-#     .ci/bench.sh goals               prints the shares of the limits that zkcoord reaches, beside its goals
+#     .ci/bench.sh goals               prints zkcoord's shares of the minimal client's rates, beside its goals
 #     .ci/bench.sh counts              counts instructions and allocations, and publishes them
 #     .ci/bench.sh batch               prints the share of a quota that a batch gets, after ten minutes
 #     .ci/bench.sh first-add           prints the time of a first add beside the records of killed processes
@@ -29,9 +29,9 @@ if [ "${1:-}" = first-add ]; then
     .ci/build.sh --release
     exec "$kit" run -- "$BENCH_PYTHON" benches/first_add.py
 fi
-cargo build --quiet --release --package zkcoord-bench
-cargo build --quiet --release --locked --manifest-path tests/distribution/plain/Cargo.toml --target-dir "${CARGO_TARGET_DIR:-target}"
-program=$(realpath "${CARGO_TARGET_DIR:-target}/release/zkcoord-bench")
+.ci/build.sh --release
+release=$(realpath "${CARGO_TARGET_DIR:-target}/release")
+program=$release/zkcoord-bench
 parts=()
 case ${1:-} in
 publish)
@@ -42,17 +42,18 @@ publish)
 counts) parts=(counts) ;;
 goals) export BENCH_ROUNDS=${BENCH_ROUNDS:-19} ;;
 esac
-# Release builds of the packages too. They remain, and differ only in speed.
-if [[ $# = 0 || " $*" =~ " "(overhead|languages|others|service) ]]; then
-    .ci/build.sh --release
-    # The C library as it is installed.
-    make install PREFIX="$PWD/$out/c" 2>"$out/c.log" || { cat "$out/c.log" >&2 && exit 1; }
-    gcc -std=c11 -O2 -pthread -I"$out/c/include" benches/peers/zkcoord_peer.c -o "$BENCH_C" -L"$out/c/lib" -lzkcoord \
-        -Wl,-rpath,"$PWD/$out/c/lib"
+# Rust without the patch compiles the core once more, so it is built only where it takes part.
+if [[ " $* ${parts[*]}" =~ " "(patch|far|[0-9.]+ms) ]]; then
+    cargo build --quiet --release --locked --manifest-path tests/distribution/plain/Cargo.toml --target-dir "$release/.."
 fi
 # The newest Curator that `make matrix` tests with, and its client of ZooKeeper.
 export BENCH_CLASSPATH="$PWD/$out/classes:$cache/3.9.4/*:$jars/slf4j-api.jar:$jars/slf4j-nop.jar"
-if [ "${parts[*]}" != counts ]; then
+if [[ ${parts[*]} != counts && ${1:-} != profile ]]; then
+    # The modules for Python and Node as pip and npm build them. They remain, and differ only in speed.
+    export BENCH_PACKAGES=quick
+    .ci/build.sh --$BENCH_PACKAGES
+    ln -sfn "$release/libzkcoord.so" "$out/libzkcoord.so.0"
+    gcc -std=c11 -O2 -pthread -Iinclude benches/peers/zkcoord_peer.c "$out/libzkcoord.so.0" -o "$BENCH_C" -Wl,-rpath,"$PWD/$out"
     fetch_jars 3.9.4
     javac -nowarn -d "$out/classes" -cp "$BENCH_CLASSPATH" benches/peers/CuratorPeer.java
 fi

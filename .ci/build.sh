@@ -6,7 +6,8 @@
 #     .ci/build.sh --tests      also the tests in Rust
 #     .ci/build.sh --no-node    without the steps for Node that follow Cargo, for pytest
 #     .ci/build.sh --demo       only the part of it that `make demo` needs, and no Python in .build/venv
-#     .ci/build.sh --release    only the modules for Python and Node, optimized, for the benchmarks
+#     .ci/build.sh --release    only the libraries of all languages and the benchmark, optimized
+#     .ci/build.sh --quick      only the modules for Python and Node, with the profile that pip and npm use
 source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 
 # place FILE DESTINATION: by a rename, so that a process that has loaded the old library keeps it.
@@ -45,9 +46,12 @@ if [ "${1:-}" = --demo ]; then
 else
     .ci/setup.sh
 fi
-if [ "${1:-}" = --release ]; then
-    built=$target/release
-    PYO3_BUILD_EXTENSION_MODULE=1 cargo build --release --package zkcoord-python --package zkcoord-node
+if [[ ${1:-} = --release || ${1:-} = --quick ]]; then
+    built=$target/${1#--}
+    packages=(--package zkcoord-python --package zkcoord-node)
+    # All at once, because each other selection would compile the core again.
+    [ "$1" = --quick ] || packages+=(--package zkcoord-bench --package zkcoord-ffi)
+    PYO3_BUILD_EXTENSION_MODULE=1 PYO3_NO_PYTHON=1 cargo build --profile "${1#--}" "${packages[@]}"
 else
     built=$target/debug
     mkdir -p "$built"

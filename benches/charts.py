@@ -7,7 +7,7 @@ python3 benches/charts.py --check    changes nothing, and fails if a chart or a 
 import json
 import re
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -19,21 +19,22 @@ PAGES = [ROOT / name for name in ("docs/performance.md", "benches/README.md", "R
 IMAGES = ROOT / "docs/images"
 # The rates that a server grants to a client without any recipe, see benches/README.md.
 LIMITS = (
-    "limit",
-    "limit, drop",
-    "limit, threads",
-    "limit, names",
-    "limit, tasks",
-    "limit, record",
+    "minimal",
+    "minimal, drop",
+    "minimal, threads",
+    "minimal, names",
+    "minimal, tasks",
+    "minimal, record",
     "pipelined",
     "serial write",
 )
 # The workloads in which many threads of one process, or of several, want the same thing.
 SHARED = ("lock-8", "lock-32", "lock-4x4", "semaphore-16", "add-16", "add-4x4")
-# The columns beside zkcoord's in the main table.
-PEERS = ("Curator", "kazoo", "crate", "limit")
-# The peers and the rows of the main table that the README and the main chart show, with the rows' titles in Chinese.
-HEADLINE_PEERS = ("Curator", "kazoo")
+C, PYTHON = "zkcoord, C", "zkcoord, Python"
+# The columns of the main table. Each peer follows the language that it is compared with.
+COLUMNS = ("zkcoord", C, "Curator", "crate", "minimal", PYTHON, "kazoo")
+# The pairs and the rows of the main table that the README and the main chart show, with the rows' titles in Chinese.
+HEADLINE_PAIRS = ((C, "Curator"), (PYTHON, "kazoo"))
 HEADLINE = {
     "lock-1": "单线程获取并释放一把空闲的锁",
     "lock-8": "8 个线程争用一把锁",
@@ -143,17 +144,11 @@ def charts(parts: dict[str, Result]) -> dict[str, str]:
     """Returns the charts by the names of their files."""
     near = [workload for name in ("locks", "counters") for workload in parts[name]["workloads"]]
     far = [parts[name] for name in ("0.5ms", "2ms", "10ms")]
-    waiters = parts["waiters"]["workloads"]
-    crowds: dict[str, list[Bar]] = {}
-    for workload in waiters:
-        for row in measured(workload):
-            bar = rate(row)
-            bar.label = workload["title"]
-            crowds.setdefault(row["label"], []).append(bar)
+    waiters = [replace(rate(by_label(w)["zkcoord"]), label=w["title"]) for w in parts["waiters"]["workloads"]]
     return {
         "throughput.svg": draw(
             [
-                (w["title"], [rate(by_label(w)[label]) for label in ("zkcoord", *HEADLINE_PEERS)])
+                (w["title"], [rate(by_label(w)[label]) for pair in HEADLINE_PAIRS for label in pair])
                 for w in near
                 if w["name"] in HEADLINE
             ],
@@ -183,7 +178,7 @@ def charts(parts: dict[str, Result]) -> dict[str, str]:
         ),
         "scale.svg": draw(growth(parts["scale"]), 2),
         "rate-limits.svg": rate_chart.draw(parts["permits"]),
-        "waiters.svg": draw(list(crowds.items()), 2, same_scale=True),
+        "waiters.svg": draw([("zkcoord", waiters)], 1),
     }
 
 
@@ -193,43 +188,52 @@ def table(head: list[str], rows: list[list[str]]) -> str:
 
 
 def by_label(workload: Result) -> dict[str, Result]:
-    """Returns the rows of a workload that have figures, by their contestants."""
-    return {row["label"]: row for row in measured(workload)}
+    """Returns the rows of a workload that have figures, by their contestants. A peer gets its faster variant."""
+    rows = {row["label"]: row for row in measured(workload)}
+    for peer in ("Curator", "kazoo"):
+        if local := rows.pop(f"{peer}, local lock", None):
+            rows[peer] = max(rows[peer], local, key=lambda row: row["ops_per_s"]) | {"label": peer}
+    return rows
+
+
+def heading(label: str) -> str:
+    """Returns the heading of a contestant's column. For zkcoord that is the language."""
+    return "Rust" if label == "zkcoord" else label.removeprefix("zkcoord, ")
 
 
 def peers(parts: list[Result], labels: tuple[str, ...]) -> str:
-    """Returns a table of the rates and requests of zkcoord, with a line for each option, and of its peers."""
+    """Returns a table of the rates and requests of these contestants, with a line for each option of zkcoord."""
 
     def cell(row: Result | None) -> str:
         if not row:
             return ""
-        # Only requests to ZooKeeper are counted.
-        requests = "" if row["label"].startswith("Redis") else f" ({row['requests_per_op']:.2f})"
-        return f"{row['ops_per_s']:,.0f}{requests}"
+        # Only requests to ZooKeeper are counted, and those of zkcoord only once.
+        has_requests = row["label"] not in (C, PYTHON, "Redis, limits")
+        return f"{row['ops_per_s']:,.0f}" + (f" ({row['requests_per_op']:.2f})" if has_requests else "")
 
     lines = []
     for workload in (w for part in parts for w in part["workloads"]):
         rows = by_label(workload)
-        for label in (label for label in rows if label.startswith("zkcoord")):
+        for label in (label for label in rows if label.startswith("zkcoord") and label not in (C, PYTHON)):
             option = label.partition(", ")[2]
             title = workload["title"] + ("" if option in workload["title"] else f", with {option}")
-            others = [cell(None if option else rows.get(peer)) for peer in labels]
+            others = [cell(None if option else rows.get(peer)) for peer in labels[1:]]
             lines.append([title, cell(rows[label]), *others])
-    return table(["workload", "zkcoord", *labels], lines)
+    return table(["workload", *map(heading, labels)], lines)
 
 
 def headline(parts: list[Result], translated: bool) -> str:
-    """Returns a table of zkcoord's rate divided by those of its peers, for some rows of the main table."""
-    labels = HEADLINE_PEERS
+    """Returns a table of zkcoord's rates divided by those of its peers, for some rows of the main table."""
     lines = []
     for workload in (w for part in parts for w in part["workloads"] if w["name"] in HEADLINE):
         rows = by_label(workload)
-        ratios = (rows["zkcoord"]["ops_per_s"] / rows[label]["ops_per_s"] for label in labels)
+        ratios = (rows[ours]["ops_per_s"] / rows[peer]["ops_per_s"] for ours, peer in HEADLINE_PAIRS)
         title = HEADLINE[workload["name"]] if translated else workload["title"]
         lines.append(
             [title, *(f"{ratio:.{1 if ratio < 10 else 0}f}\N{MULTIPLICATION SIGN}" for ratio in ratios)]
         )
-    return table(["吞吐量" if translated else "throughput", *(f"zkcoord / {it}" for it in labels)], lines)
+    pairs = (f"{ours} / {peer}" for ours, peer in HEADLINE_PAIRS)
+    return table(["吞吐量" if translated else "throughput", *pairs], lines)
 
 
 def wait_and_writes(cost: Result | None) -> str:
@@ -262,20 +266,20 @@ def rates(part: Result, labels: tuple[str, ...]) -> str:
         rows = by_label(workload)
         cells = (f"{rows[label]['ops_per_s']:,.0f}" if label in rows else "" for label in labels)
         lines.append([workload["title"], *cells])
-    return table(["workload", *(label.removeprefix("zkcoord, ") for label in labels)], lines)
+    return table(["workload", *map(heading, labels)], lines)
 
 
-def relative(results: list[Result]) -> str:
-    """Returns a table of the rate of each contestant that the main table lacks, divided by that of zkcoord in Rust."""
-    workloads = {workload["title"]: by_label(workload) for workload in results}
+def relative(part: Result) -> str:
+    """Returns a table of the rate of each contestant, divided by that of zkcoord in Rust."""
+    workloads = {workload["title"]: by_label(workload) for workload in part["workloads"]}
     every = dict.fromkeys(label for rows in workloads.values() for label in rows)
-    labels = [label for label in every if label not in ("zkcoord", *PEERS)]
+    labels = [label for label in every if label != "zkcoord"]
     lines = []
     for title, rows in workloads.items():
         ours = rows["zkcoord"]["ops_per_s"]
         ratios = (f"{rows[label]['ops_per_s'] / ours:.2f}" if label in rows else "" for label in labels)
         lines.append([title, *ratios])
-    return table(["workload", *(label.removeprefix("zkcoord, ") for label in labels)], lines)
+    return table([f"workload (packages: `{part['packages']}`)", *map(heading, labels)], lines)
 
 
 def memory(part: Result) -> str:
@@ -299,13 +303,17 @@ def counts(part: Result) -> str:
 
 
 def origins(parts: dict[str, Result]) -> str:
-    """Returns the measured commit, the machine and its software."""
-    commits = dict.fromkeys(part["commit"] for part in parts.values())
+    """Returns the measured commits, the machine and its software."""
+    measured_at: dict[str, list[str]] = {}
+    for name, part in parts.items():
+        measured_at.setdefault(part["commit"], []).append(name)
+    main = parts["locks"]["commit"]
+    commits = [main, *(f"{it} for {', '.join(names)}" for it, names in measured_at.items() if it != main)]
     machines = dict.fromkeys(part["machine"] for part in parts.values())
     versions = dict.fromkeys(one for part in parts.values() for one in part["versions"].split(", "))
     stolen = max(part.get("stolen", 0) for part in parts.values())
     return (
-        f"- Commit: {', '.join(commits)}\n"
+        f"- Commit: {'; '.join(commits)}\n"
         f"- Machine: {'; '.join(machines)}; at most {stolen:.0%} steal time\n"
         f"- Software: {', '.join(versions)}"
     )
@@ -314,18 +322,20 @@ def origins(parts: dict[str, Result]) -> str:
 def page(text: str, parts: dict[str, Result]) -> str:
     """Returns the page with its tables filled in, each between a line `<!-- NAME -->` and `<!-- end -->`."""
     compared = [parts["locks"], parts["counters"]]
-    languages = ("zkcoord", "zkcoord, C", "zkcoord, asyncio", "zkcoord, Node")
+    service = ("zkcoord", C, "Curator", "minimal", "zkcoord, Node", "zkcoord, asyncio", "kazoo")
+    paths = ("zkcoord", "Curator", "minimal, record", "minimal", PYTHON, "kazoo", "Redis, limits")
     tables = {
         "origins": origins(parts),
-        "peers": peers(compared, PEERS),
+        "peers": peers(compared, COLUMNS),
+        "patch": rates(parts["patch"], ("zkcoord", "zkcoord, no patch", "Curator")),
         "headline": headline(compared, translated=False),
         "headline-zh": headline(compared, translated=True),
-        "paths": peers([parts["paths"]], ("Curator", "kazoo", "Redis, limits", "limit, record", "limit")),
+        "paths": peers([parts["paths"]], paths),
         "fleet": fleet(parts["fleet"], parts["hot"]),
-        "three-nodes": rates(parts["three-nodes"], ("zkcoord", "Curator", "kazoo", "crate")),
-        "service": rates(parts["service"], (*languages, "Curator", "kazoo", "limit")),
-        "languages": relative(parts["languages"]["workloads"]),
-        "others": relative(parts["others"]["workloads"]),
+        "three-nodes": rates(parts["three-nodes"], ("zkcoord", "Curator", "crate", PYTHON, "kazoo")),
+        "service": rates(parts["service"], service),
+        "languages": relative(parts["languages"]),
+        "others": relative(parts["others"]),
         "counts": counts(parts["counts"]),
         "memory": memory(parts["memory"]),
     }

@@ -9,6 +9,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
@@ -25,6 +26,8 @@ import org.apache.curator.retry.RetryNTimes;
 public final class CuratorPeer {
     private final CuratorFramework client;
     private final AtomicLong paths = new AtomicLong();
+    private final Semaphore localMutex = new Semaphore(1);
+    private final Semaphore localPermits = new Semaphore(4);
 
     private CuratorPeer(CuratorFramework client) {
         this.client = client;
@@ -86,7 +89,7 @@ public final class CuratorPeer {
         Callable<long[]> member = () -> {
             Thread.sleep((long) (Math.random() * seconds * 1e3));
             long start = System.nanoTime();
-            operation("add", path, 0).call();
+            operation("local-add", path, 0).call();
             return new long[] {System.nanoTime() - start};
         };
         ExecutorService threads = Executors.newFixedThreadPool(crew);
@@ -128,6 +131,12 @@ public final class CuratorPeer {
         switch (verb) {
             case "lock":
                 return cycle(new InterProcessMutex(client, path));
+            case "local-lock":
+                return behind(localMutex, operation("lock", path, number));
+            case "local-add":
+                return behind(localMutex, operation("add", path, number));
+            case "local-semaphore":
+                return behind(localPermits, operation("semaphore", path, number));
             case "locks":
                 return cycle(new InterProcessMutex(client, path + "/" + number));
             case "service-lock":
@@ -163,6 +172,18 @@ public final class CuratorPeer {
             default:
                 throw new IllegalArgumentException("Curator does not " + verb);
         }
+    }
+
+    /** Makes the threads of this process wait for each other here, instead of at the server. */
+    private static Callable<Boolean> behind(Semaphore local, Callable<Boolean> operation) {
+        return () -> {
+            local.acquire();
+            try {
+                return operation.call();
+            } finally {
+                local.release();
+            }
+        };
     }
 
     private static Callable<Boolean> cycle(InterProcessMutex mutex) {

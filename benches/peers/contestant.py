@@ -49,7 +49,7 @@ def run(operation_of: OperationOf, verb: str, path: str, crew: int, seconds: flo
             release()
         return score([[took]], took)
     if verb == "random-add":
-        return at_random([operation_of("add", path, number) for number in range(crew)], seconds)
+        return at_random([operation_of("local-add", path, number) for number in range(crew)], seconds)
     if crew == 1:
         operation = operation_of(verb, path, 0)
         start = time.perf_counter()

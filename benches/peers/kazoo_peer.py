@@ -3,6 +3,7 @@
 import functools
 import itertools
 import sys
+import threading
 
 from contestant import Operation, serve
 from kazoo.client import KazooClient
@@ -15,10 +16,32 @@ client = KazooClient(
 paths = itertools.count()
 # A new object would check that its node exists.
 known_counter = functools.cache(client.Counter)
+known_lock = functools.cache(client.Lock)
+known_semaphore = functools.cache(client.Semaphore)
+local_mutex, local_permits = threading.Lock(), threading.Semaphore(4)
+
+
+def behind_local_lock(verb: str, operation: Operation) -> Operation:
+    """Makes the threads of this process wait for each other here, instead of at the server."""
+    local = local_permits if verb == "semaphore" else local_mutex
+
+    def in_turn() -> None:
+        with local:
+            operation()
+
+    return in_turn
 
 
 def operation_of(verb: str, path: str, number: int) -> Operation:
     """Returns an operation that adds to a counter, or that acquires and releases a lock or a permit."""
+    if verb.startswith("local-"):
+        verb = verb.removeprefix("local-")
+        return behind_local_lock(verb, operation_of(verb, path, number))
+    if verb == "one-add":
+        return lambda: known_counter(path).__add__(1)
+    if verb.startswith("one-"):
+        known = known_lock(path, "kazoo") if verb == "one-lock" else known_semaphore(path, max_leases=4)
+        return lambda: known.acquire() and known.release
     if verb.endswith("-new"):
         return lambda: operation_of(verb.removesuffix("-new"), f"{path}/{next(paths)}", number)()
     if verb == "add-known":
@@ -26,7 +49,6 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
     if verb == "service-add":
         return lambda: known_counter(f"{path}/{number}").__add__(1)
     timeout = 60 if verb == "service-lock" else None
-    is_single, verb = verb.startswith("one-"), verb.removeprefix("one-")
     if verb == "add":
         counter = client.Counter(path)
         return lambda: counter.__add__(1)
@@ -41,7 +63,7 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
         lock.acquire(timeout=timeout)
         lock.release()
 
-    return (lambda: lock.acquire() and lock.release) if is_single else cycle
+    return cycle
 
 
 if __name__ == "__main__":

@@ -8,11 +8,18 @@ from contestant import score
 from zkcoord import aio
 
 TIMEOUT = 60
+# For each verb the limiter's permits and period, and the decision that counts.
+CHECKS = {
+    "service-check": (100_000, 86_400, True),
+    "service-refuse": (1, 86_400, False),
+    "service-local": (1_000_000, 1, True),
+}
 
 
 async def laps(client: aio.Client, verb: str, seconds: float, path: str, number: int) -> list[float]:
     """Repeats the operation and returns the time of each, in seconds."""
-    mutex, counter, key = client.mutex(path), client.counter(path), f"{path}/{number}"
+    mutex, counter = client.mutex(path), client.counter(path)
+    key = path if verb == "service-local" else f"{path}/{number}"
     times = []
     start = time.perf_counter()
     end = start + seconds
@@ -27,7 +34,10 @@ async def laps(client: aio.Client, verb: str, seconds: float, path: str, number:
         elif verb == "service-add":
             await client.counter(key).add(1, timeout=TIMEOUT)
         else:
-            await client.rate_limiter(key, permits=1_000_000, per=1).check(timeout=TIMEOUT)
+            permits, per, expected = CHECKS[verb]
+            decision = await client.rate_limiter(key, permits=permits, per=per).check(timeout=TIMEOUT)
+            if decision.allowed != expected:
+                continue
         times.append(time.perf_counter() - start)
         start = time.perf_counter()
     return times

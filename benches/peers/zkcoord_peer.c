@@ -7,7 +7,7 @@
 #include <time.h>
 #include <zkcoord.h>
 
-enum { FOREVER = -1, TIMEOUT_MS = 60000 };
+enum { FOREVER = -1, TIMEOUT_MS = 60000, DAY_MS = 86400000 };
 
 typedef struct {
     zkcoord_client *client;
@@ -109,9 +109,19 @@ static void on_added(zkcoord_status status, int64_t value, const zkcoord_error *
     on_done(status, error, own);
 }
 
-static void on_decided(zkcoord_status status, zkcoord_decision *decision, const zkcoord_error *error, void *own) {
+static bool wants_refusal(const subject *it) { return strcmp(it->verb, "service-refuse") == 0; }
+
+/* Only a check with the workload's decision counts. */
+static void on_decided(zkcoord_status status, zkcoord_decision *decision, const zkcoord_error *error, void *argument) {
+    member *own = argument;
+    check_outcome(status, error);
+    const bool counts = zkcoord_decision_allowed(decision) != wants_refusal(own->it);
     zkcoord_decision_free(decision);
-    on_done(status, error, own);
+    if (counts) {
+        on_done(status, error, own);
+    } else {
+        call(own);
+    }
 }
 
 /* Starts one call of a service, with a new handle. */
@@ -130,7 +140,12 @@ static void call(member *own) {
         zkcoord_counter_free(counter);
     } else {
         zkcoord_rate_limiter *limiter = NULL;
-        check(zkcoord_rate_limiter_new(it->client, own->key, 1000000, 1000, &limiter, &err), &err);
+        if (strcmp(it->verb, "service-local") == 0) {
+            check(zkcoord_rate_limiter_new(it->client, it->path, 1000000, 1000, &limiter, &err), &err);
+        } else {
+            const int64_t permits = wants_refusal(it) ? 1 : 100000;
+            check(zkcoord_rate_limiter_new(it->client, own->key, permits, DAY_MS, &limiter, &err), &err);
+        }
         check(zkcoord_rate_limiter_check_async(limiter, 1, TIMEOUT_MS, on_decided, own, NULL, NULL, &err), &err);
         zkcoord_rate_limiter_free(limiter);
     }

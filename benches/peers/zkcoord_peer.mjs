@@ -6,13 +6,22 @@ import { serve } from './contestant.mjs'
 const client = await connect(process.argv[2])
 
 const timeout = 60_000
+const day = 86_400_000
+
+/** Checks a limit until the decision is the one that counts. */
+async function check(key, permits, per, expected) {
+  while ((await client.rateLimiter(key, { permits, per }).check({ timeout })).allowed !== expected);
+}
+
 const serviceCalls = {
   'service-lock': async (key) => (await client.mutex(key).acquire({ timeout })).release({ timeout }),
   'service-add': (key) => client.counter(key).add(1, { timeout }),
-  'service-check': (key) => client.rateLimiter(key, { permits: 1_000_000, per: 1_000 }).check({ timeout }),
+  'service-check': (key) => check(key, 100_000, day, true),
+  'service-refuse': (key) => check(key, 1, day, false),
 }
 
 await serve((verb, path, number) => {
+  if (verb === 'service-local') return () => check(path, 1_000_000, 1_000, true)
   if (verb in serviceCalls) return serviceCalls[verb].bind(null, `${path}/${number}`)
   if (verb === 'add') {
     const counter = client.counter(path)

@@ -1,23 +1,33 @@
 """zkcoord's Python package as a contestant."""
 
+import itertools
 import sys
 
 import zkcoord
 from contestant import Operation, serve
 
 client = zkcoord.connect(sys.argv[1])
+paths = itertools.count()
 
 
 def operation_of(verb: str, path: str, number: int) -> Operation:
-    """Returns an operation that adds to a counter, or that acquires and releases a mutex."""
+    """Returns an operation that adds to a counter, takes a limiter's permit, or acquires and releases a lock."""
+    if verb.endswith("-new"):
+        return lambda: operation_of(verb.removesuffix("-new"), f"{path}/{next(paths)}", number)()
+    if verb == "add-known":
+        return lambda: client.counter(f"{path}/{next(paths) % 64}").increment()
+    if verb == "permit":
+        return client.rate_limiter(path, permits=100, per=3600).try_acquire
     if verb == "add":
         return client.counter(path).increment
+    if verb == "semaphore":
+        semaphore = client.semaphore(path, permits=4)
+        return lambda: semaphore.acquire().release()
+    if verb == "read":
+        reader = client.rw_lock(path).read
+        return lambda: reader.acquire().release()
     mutex = client.mutex(path if verb == "lock" else f"{path}/{number}")
-
-    def cycle() -> None:
-        mutex.acquire().release()
-
-    return cycle
+    return lambda: mutex.acquire().release()
 
 
 if __name__ == "__main__":

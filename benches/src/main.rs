@@ -1,4 +1,4 @@
-//! Compares zkcoord with its peers and with the limit of the server, in one run. See benches/README.md.
+//! Compares zkcoord with its peers and with a minimal client, in one run. See benches/README.md.
 //!
 //! - `workload.rs`, `goal.rs`: the workloads, their contestants and their goals
 //! - `part.rs`, `delay.rs`: the parts of the published results, their servers, and the network before these

@@ -60,14 +60,17 @@ const NO_FSYNC: Servers = Servers { force_sync: false, ..NEAR };
 pub(crate) const FLEET: Servers = Servers { deletes_containers: false, ..far(20_000) };
 
 const FAR: &[&str] = &["far"];
-const SOME: &[&str] = &["lock-1", "lock-8", "locks-1000", "add-16"];
+const SOME: &[&str] = &["lock-1", "lock-8", "locks-16", "add-16"];
+const SERVICE: &[&str] =
+    &["service-lock-256", "service-add-256", "service-check-256", "service-refuse-256", "service-local-256"];
 
 pub(crate) const PARTS: &[Part] = &[
     speed("locks", "Locks", NEAR, &["lock", "locks", "readers", "semaphore"]),
     speed("counters", "Counters and limits", NEAR, &["add", "permits"]),
+    speed("patch", "Rust without the patch", NEAR, &["patch"]),
     speed("paths", "Many paths", NEAR, &["paths"]),
     speed("languages", "Languages", NEAR, &["overhead"]),
-    speed("service", "A busy service", NEAR, &["service-lock-256", "service-add-256", "service-check-256"]),
+    speed("service", "A busy service", NEAR, SERVICE),
     speed("waiters", "Many waiters", NEAR, &["waiters"]),
     speed("scale", "Scale", NO_FSYNC, &["scale"]),
     speed("others", "Other stores", NEAR, &["others"]),

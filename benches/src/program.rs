@@ -29,7 +29,7 @@ pub(crate) enum Program {
     Node,
     /// The native addon of that package, without its classes.
     Addon,
-    /// zkcoord through its C library, as it is installed.
+    /// zkcoord through its C library.
     C,
     Curator,
     Kazoo,
@@ -69,6 +69,11 @@ impl Program {
     /// Returns whether the benchmark runs without this program, because it needs another store.
     pub(crate) fn is_optional(self) -> bool {
         matches!(self, Program::Redis | Program::Redlock | Program::Etcd)
+    }
+
+    /// Returns whether this program is compiled while it runs, and so needs a warm-up.
+    pub(crate) fn has_jit(self) -> bool {
+        matches!(self, Program::Curator | Program::Node | Program::Addon | Program::Recipe | Program::Redlock)
     }
 
     /// Returns whether this program needs another store that `peers/stores.sh` has not started.

@@ -1,6 +1,6 @@
 //! Runs all contestants on the same servers, slice after slice.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::str::FromStr;
 use std::time::Duration;
 
@@ -14,6 +14,11 @@ use crate::program::{Contestant, PROGRAMS, Program};
 use crate::report::{Report, Slice};
 use crate::usage::Usage;
 use crate::workload::{Entry, Kind, Workload};
+
+/// The operations for each thread that a long slice aims at. With fewer, it would mostly measure how the threads start and stop.
+const LAPS: usize = 5;
+
+const LONGEST_SLICE: Duration = Duration::from_secs(10);
 
 /// The processes of each program, as many as any workload needs.
 type Contestants = HashMap<Program, Vec<Contestant>>;
@@ -29,8 +34,11 @@ pub(crate) fn run(title: &str, servers: Servers, workloads: &[&'static Workload]
     let server = servers.chosen(&zookeeper)?;
     let server_pids: Vec<_> = (0..servers.nodes).filter_map(|node| zookeeper.pid(node)).collect();
     let mut contestants = start(&servers.address(&server)?, workloads)?;
-    warm(&observer, &mut contestants, warm_up)?;
+    warm_server(&observer, &mut contestants, warm_up / 2)?;
+    warm_clients(&observer, &mut contestants, workloads, warm_up / 2)?;
 
+    // The slices that round 0 has shown to need more time, by their workloads and contestants.
+    let mut long_slices = HashMap::new();
     let mut report = Report::default();
     // Round 0 warms up the recipes and the server. It is not counted.
     for round in 0..=rounds {
@@ -41,8 +49,17 @@ pub(crate) fn run(title: &str, servers: Servers, workloads: &[&'static Workload]
             for entry in first.iter().chain(later) {
                 let clients = contestants.get(&entry.program).into_iter().flatten();
                 let clients: Vec<_> = clients.take(workload.processes).map(Contestant::pid).collect();
+                if workload.has_idle_keys() {
+                    // The first call for an idle key is not the one that the row names. A failure recurs in the slice.
+                    drop(slice_of(&mut contestants, workload, entry, slice / 4));
+                }
                 let before = Usage::read(&server, &clients, &server_pids)?;
-                let outcome = slice_of(&mut contestants, workload, entry, slice);
+                let time = long_slices.get(&(workload.name, entry.label)).copied().unwrap_or(slice);
+                let outcome = slice_of(&mut contestants, workload, entry, time);
+                if let (0, true, Ok(score)) = (round, workload.needs_long_slices(), &outcome) {
+                    long_slices
+                        .insert((workload.name, entry.label), time_for_laps(workload, score).max(slice));
+                }
                 let outcome = outcome.map_err(|error| error.to_string());
                 let usage = Usage::read(&server, &clients, &server_pids)?.since(before);
                 report.add(Slice { workload, entry, round, outcome, usage });
@@ -119,33 +136,53 @@ fn processes(workload: &Workload, program: Program) -> usize {
     if program == Program::Limit { 1 } else { workload.processes }
 }
 
-/// Gives the compilers of Java and Node the time that they need, that of the server too.
-fn warm(observer: &Observer, contestants: &mut Contestants, time: Duration) -> Result<()> {
+/// Gives the server's compiler time for the requests of a free mutex, a hand-over and an add.
+fn warm_server(observer: &Observer, contestants: &mut Contestants, time: Duration) -> Result<()> {
     observer.create_all("/bench/warm/lock")?;
-    let both = [("lock", 4), ("add", 4)].as_slice();
-    let jobs = [
-        // For the server, whose code for the requests of a free mutex and of a hand-over would otherwise be compiled during the rounds.
-        (Program::Ours, [("lock", 1), ("lock", 4), ("lock", 1), ("lock", 4), ("add", 1)].as_slice()),
-        (Program::Curator, both),
-        (Program::Node, both),
-        (Program::Addon, &both[..1]),
-        (Program::Recipe, &both[..1]),
-        (Program::Redlock, &both[..1]),
-    ];
-    for (program, jobs) in jobs {
-        let Some(processes) = contestants.get_mut(&program).filter(|processes| !processes.is_empty()) else {
-            continue;
-        };
-        // Several processes would contend, and send other requests.
-        let count = if program == Program::Ours { 1 } else { processes.len() };
-        for &(verb, crew) in jobs {
-            let job = Job { verb: verb.into(), crew, time: time / 2, path: format!("/bench/warm/{verb}") };
-            if let Err(error) = run_together(&mut processes[..count], &job) {
-                eprintln!("bench: {program:?} did not warm up: {error}");
+    // Several processes would contend, and send other requests.
+    let Some(ours) = contestants.get_mut(&Program::Ours).and_then(|all| all.get_mut(..1)) else {
+        return Ok(());
+    };
+    for (verb, crew) in [("lock", 1), ("lock", 4), ("lock", 1), ("lock", 4), ("add", 1)] {
+        run_together(ours, &Job { verb: verb.into(), crew, time, path: format!("/bench/warm/{verb}") })?;
+    }
+    Ok(())
+}
+
+/// Gives the compilers of Java and Node `time` for each verb in each process.
+fn warm_clients(
+    observer: &Observer,
+    contestants: &mut Contestants,
+    workloads: &[&Workload],
+    time: Duration,
+) -> Result<()> {
+    let mut warmed = HashSet::new();
+    for workload in workloads {
+        for entry in workload.entries.iter().filter(|entry| entry.program.has_jit()) {
+            let (program, verb) = (entry.program, entry.verb.trim_start_matches("local-"));
+            let processes = contestants.get_mut(&program).into_iter().flatten().take(workload.processes);
+            for (number, process) in processes.enumerate() {
+                if !warmed.insert((program, verb, number)) {
+                    continue;
+                }
+                let path = format!("/bench/warm/{program:?}-{verb}");
+                if !matches!(workload.kind, Kind::Add | Kind::Permits) {
+                    observer.create_all(&path)?;
+                }
+                let job = Job { verb: verb.into(), crew: 4, time, path };
+                if let Err(error) = process.begin(&job).and_then(|()| process.finish(&job)) {
+                    eprintln!("bench: {program:?} did not warm up: {error}");
+                }
             }
         }
     }
     Ok(())
+}
+
+/// Returns the time in which each of a workload's threads does [`LAPS`] operations at the rate of this score.
+fn time_for_laps(workload: &Workload, score: &Score) -> Duration {
+    let seconds = (LAPS * workload.crew) as f64 / score.rate();
+    Duration::try_from_secs_f64(seconds).map_or(LONGEST_SLICE, |time| time.min(LONGEST_SLICE))
 }
 
 fn slice_of(

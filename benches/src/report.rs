@@ -85,10 +85,10 @@ impl Report {
         Ok(())
     }
 
-    /// Returns a table in Markdown with a line for each workload: the share of its limit that zkcoord reached, and zkcoord's rate
-    /// divided by that of each peer.
+    /// Returns a table in Markdown with a line for each workload: zkcoord's rate divided by that of the minimal client, and by
+    /// that of each peer's faster variant.
     pub(crate) fn summary(&self, workloads: &[&'static Workload]) -> Result<String> {
-        let mut text = format!("| workload | limit | goal | share | {} | met |\n", PEERS.join(" | "));
+        let mut text = format!("| workload | client | goal | share | {} | met |\n", PEERS.join(" | "));
         writeln!(text, "|{}", " --- |".repeat(5 + PEERS.len()))?;
         for workload in workloads {
             let Some(goal @ Goal::Limit(least, limit)) = workload.main_goal() else { continue };
@@ -96,8 +96,10 @@ impl Report {
             write!(text, "| {} | {limit} | {least} | {} |", workload.title, with_interval(rounds.clone()))?;
             let mut is_met = median(rounds) >= *least;
             for peer in PEERS {
-                if workload.entries.iter().any(|entry| entry.label == peer) {
-                    let times = self.quotient((workload.name, OURS), (workload.name, peer));
+                let variants = workload.entries.iter().filter(|entry| entry.label.starts_with(peer));
+                let times =
+                    variants.map(|entry| self.quotient((workload.name, OURS), (workload.name, entry.label)));
+                if let Some(times) = times.reduce(f64::min) {
                     is_met &= times > 1.0;
                     write!(text, " {times:.2}")?;
                 }
@@ -303,6 +305,7 @@ pub(crate) fn publish(title: &str, mut result: Value) -> Result<()> {
         ("commit", "BENCH_COMMIT"),
         ("machine", "BENCH_MACHINE"),
         ("versions", "BENCH_VERSIONS"),
+        ("packages", "BENCH_PACKAGES"),
     ] {
         result[key] = variable(name).into();
     }
@@ -359,12 +362,12 @@ mod tests {
     fn a_goal_is_met_with_the_share_of_the_limit_and_ahead_of_every_peer() {
         let line = |limit, kazoo| {
             let peers = [("Curator", [50; 4]), ("kazoo", [kazoo; 4]), ("crate", [80; 4])];
-            let report = report(&[&[("zkcoord", [100; 4]), ("limit", [limit; 4])], &peers[..]].concat());
+            let report = report(&[&[("zkcoord", [100; 4]), ("minimal", [limit; 4])], &peers[..]].concat());
             report.summary(&[&WORKLOADS[0]]).unwrap().lines().last().unwrap().to_owned()
         };
         assert_eq!(
             line(105, 25),
-            "| 1 thread, a free mutex | limit | 0.92 | 0.95 | 2.00 | 4.00 | 1.25 | yes |"
+            "| 1 thread, a free mutex | minimal | 0.92 | 0.95 | 2.00 | 4.00 | 1.25 | yes |"
         );
         assert!(line(125, 25).ends_with("| 0.80 | 2.00 | 4.00 | 1.25 | no |"));
         assert!(line(105, 200).ends_with("| 0.95 | 2.00 | 0.50 | 1.25 | no |"));

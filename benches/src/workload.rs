@@ -22,6 +22,16 @@ impl Workload {
     pub(crate) fn main_goal(&self) -> Option<&'static Goal> {
         self.goals.iter().find(|goal| matches!(goal, Limit(..)))
     }
+
+    /// Returns whether a peer runs this workload with so many threads that one operation can outlast an ordinary slice.
+    pub(crate) fn needs_long_slices(&self) -> bool {
+        self.crew >= 100 && self.entries.iter().any(|entry| PEERS.contains(&entry.label))
+    }
+
+    /// Returns whether each task has a counter or limiter of its own, which becomes idle between two slices.
+    pub(crate) fn has_idle_keys(&self) -> bool {
+        self.kind == Kind::Paths && self.crew >= 100
+    }
 }
 
 /// The recipe that a workload measures.
@@ -52,8 +62,8 @@ pub(crate) const OURS: &str = "zkcoord";
 /// The labels of the other clients of ZooKeeper, all of which zkcoord is to be ahead of.
 pub(crate) const PEERS: [&str; 3] = ["Curator", "kazoo", "crate"];
 
-/// The label of the least requests with which the recipe can work.
-const LIMIT: &str = "limit";
+/// The label of the minimal client, which sends only the requests that the recipe needs.
+const LIMIT: &str = "minimal";
 
 /// The label of one write after the other.
 const SERIAL: &str = "serial write";
@@ -68,6 +78,24 @@ const fn curator(verb: &'static str) -> Entry {
 
 const fn kazoo(verb: &'static str) -> Entry {
     Entry { label: "kazoo", program: Program::Kazoo, verb }
+}
+
+const fn python(verb: &'static str) -> Entry {
+    Entry { label: "zkcoord, Python", program: Program::Python, verb }
+}
+
+const fn c(verb: &'static str) -> Entry {
+    Entry { label: "zkcoord, C", program: Program::C, verb }
+}
+
+/// Curator behind a lock of its own process, so that its threads do not compete at the server.
+const fn local_curator(verb: &'static str) -> Entry {
+    Entry { label: "Curator, local lock", program: Program::Curator, verb }
+}
+
+/// The same for kazoo.
+const fn local_kazoo(verb: &'static str) -> Entry {
+    Entry { label: "kazoo, local lock", program: Program::Kazoo, verb }
 }
 
 const fn own_crate(verb: &'static str) -> Entry {
@@ -105,32 +133,35 @@ const CLIENTS: &[Entry] = &[ours("lock-clients")];
 
 /// Tasks that contend for one mutex. With many of them this shows whether the queue's length slows down a hand-over.
 const fn waiters(name: &'static str, title: &'static str, crew: usize) -> Workload {
-    Workload { name, title, goals: &[], kind: Kind::Lock, crew, processes: 1, entries: WAITERS }
+    Workload { name, title, goals: &[], kind: Kind::Lock, crew, processes: 1, entries: QUEUE }
 }
-
-const WAITERS: &[Entry] = &[ours("lock-tasks"), curator("lock"), kazoo("lock"), own_crate("crate-lock")];
 
 /// Threads that contend for one mutex. A hand-over costs at least one write.
 const CONTENDERS: &[Entry] = &[
     ours("lock"),
+    c("lock"),
     curator("lock"),
+    local_curator("local-lock"),
+    python("lock"),
     kazoo("lock"),
+    local_kazoo("local-lock"),
     own_crate("crate-lock"),
     variant(SERIAL, Program::Limit, "write"),
     limit("hand-overs"),
-    variant("limit, threads", Program::Limit, "turns"),
+    variant("minimal, threads", Program::Limit, "turns"),
 ];
 
-const ADDERS: &[Entry] = &[ours("add"), curator("add"), kazoo("add"), limit("writes")];
+const ONE_ADDER: &[Entry] =
+    &[ours("add"), c("add"), curator("add"), python("add"), kazoo("add"), limit("writes")];
 
 /// A mutex of zkcoord in all its languages.
 const LANGUAGES: &[Entry] = &[
     ours("lock"),
     variant("zkcoord, task", Program::Ours, "lock-tasks"),
-    variant("zkcoord, Python", Program::Python, "lock"),
+    python("lock"),
     variant("zkcoord, asyncio", Program::Asyncio, "lock"),
     variant("zkcoord, Node", Program::Node, "lock"),
-    variant("zkcoord, C", Program::C, "lock"),
+    c("lock"),
     variant("Node, addon", Program::Addon, "lock"),
 ];
 
@@ -138,16 +169,16 @@ const LANGUAGES: &[Entry] = &[
 const COUNTER_LANGUAGES: &[Entry] = &[
     ours("add"),
     variant("zkcoord, task", Program::Ours, "add-tasks"),
-    variant("zkcoord, Python", Program::Python, "add"),
+    python("add"),
     variant("zkcoord, asyncio", Program::Asyncio, "add"),
     variant("zkcoord, Node", Program::Node, "add"),
-    variant("zkcoord, C", Program::C, "add"),
+    c("add"),
 ];
 
 /// Locks of other libraries and stores, in the languages for which these are made.
 const OTHERS: &[Entry] = &[
     ours("lock"),
-    variant("zkcoord, Python", Program::Python, "lock"),
+    python("lock"),
     variant("zkcoord, Node", Program::Node, "lock"),
     variant("node-zookeeper-client", Program::Recipe, "lock"),
     variant("Redis, redis-py", Program::Redis, "lock"),
@@ -167,28 +198,34 @@ const fn paths(
     Workload { name, title, goals, kind: Kind::Paths, crew, processes: 1, entries }
 }
 
-const fn counters(verb: &'static str, with_records: &'static str) -> [Entry; 5] {
+const fn counters(verb: &'static str, with_records: &'static str) -> [Entry; 6] {
     [
         ours(verb),
         curator(verb),
+        python(verb),
         kazoo(verb),
-        variant("limit, record", Program::Limit, with_records),
+        variant("minimal, record", Program::Limit, with_records),
         limit(verb),
     ]
 }
 
-const NEW_MUTEXES: &[Entry] = &[ours("lock-new"), curator("lock-new"), kazoo("lock-new"), limit("lock-new")];
+const NEW_MUTEXES: &[Entry] =
+    &[ours("lock-new"), curator("lock-new"), python("lock-new"), kazoo("lock-new"), limit("lock-new")];
 const NEW_COUNTERS: &[Entry] = &counters("add-new", "record-new");
 const KNOWN_COUNTERS: &[Entry] = &counters("add-known", "record-known");
-const NEW_LIMITERS: &[Entry] =
-    &[ours("permit-new"), variant("Redis, limits", Program::Redis, "permit-new"), limit("add-new")];
+const NEW_LIMITERS: &[Entry] = &[
+    ours("permit-new"),
+    python("permit-new"),
+    variant("Redis, limits", Program::Redis, "permit-new"),
+    limit("add-new"),
+];
 
-/// The contestants of a service, in which each call has a timeout and a new handle for its task's key. The peers come last, because
-/// they have no rate limiter.
+/// The contestants of a service, in which each call has a timeout and a new handle for its task's key. Those that only some
+/// workloads have come last.
 const fn service(verb: &'static str, limit_verb: &'static str) -> [Entry; 7] {
     [
         ours(verb),
-        variant("zkcoord, C", Program::C, verb),
+        c(verb),
         variant("zkcoord, asyncio", Program::Asyncio, verb),
         variant("zkcoord, Node", Program::Node, verb),
         limit(limit_verb),
@@ -200,26 +237,36 @@ const fn service(verb: &'static str, limit_verb: &'static str) -> [Entry; 7] {
 const SERVICE_LOCKS: &[Entry] = &service("service-lock", "batches");
 const SERVICE_ADDS: &[Entry] = &service("service-add", "own-writes");
 const SERVICE_CHECKS: &[Entry] = service("service-check", "own-writes").split_at(5).0;
+const SERVICE_REFUSALS: &[Entry] = service("service-refuse", "").split_at(4).0;
+const SERVICE_LOCAL_GRANTS: &[Entry] = service("service-local", "").split_at(4).0;
 
 pub(crate) const WORKLOADS: &[Workload] = &[
     Workload {
         name: "lock-1",
         title: "1 thread, a free mutex",
-        goals: &[Limit(0.92, LIMIT), Times("zkcoord, drop", 1.0, "limit, drop")],
+        goals: &[Limit(0.92, LIMIT), Times("zkcoord, drop", 1.0, "minimal, drop")],
         kind: Kind::Lock,
         crew: 1,
         processes: 1,
         entries: &[
             ours("lock"),
             variant("zkcoord, drop", Program::Ours, "lock-drop"),
-            variant("zkcoord, no patch", Program::Plain, "lock"),
+            c("lock"),
             curator("lock"),
+            python("lock"),
             kazoo("lock"),
             own_crate("crate-lock"),
             limit("cycle"),
-            variant("limit, drop", Program::Limit, "cycle-drop"),
+            variant("minimal, drop", Program::Limit, "cycle-drop"),
         ],
     },
+    plain(
+        "patch-1",
+        "1 thread, a free mutex",
+        Kind::Lock,
+        (1, 1),
+        &[ours("lock"), variant("zkcoord, no patch", Program::Plain, "lock"), curator("lock")],
+    ),
     Workload {
         name: "lock-linger",
         title: "1 thread, a free mutex with linger",
@@ -249,7 +296,10 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             ours("lock-tasks"),
             variant("zkcoord, handoff", Program::Ours, "lock-handoff"),
             curator("lock"),
+            local_curator("local-lock"),
+            python("lock"),
             kazoo("lock"),
+            local_kazoo("local-lock"),
             own_crate("crate-lock"),
             variant(SERIAL, Program::Limit, "write"),
         ],
@@ -263,8 +313,12 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         processes: 4,
         entries: &[
             ours("lock"),
+            c("lock"),
             curator("lock"),
+            local_curator("local-lock"),
+            python("lock"),
             kazoo("lock"),
+            local_kazoo("local-lock"),
             own_crate("crate-lock"),
             variant(SERIAL, Program::Limit, "write"),
             shared_limit("queue"),
@@ -280,29 +334,31 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         entries: &[
             ours("locks-tasks"),
             curator("locks"),
+            python("locks"),
             kazoo("locks"),
             own_crate("crate-locks"),
             variant("pipelined", Program::Limit, "cycles"),
             limit("bursts"),
-            variant("limit, names", Program::Limit, "named-bursts"),
+            variant("minimal, names", Program::Limit, "named-bursts"),
         ],
     },
     Workload {
         name: "locks-1000",
         title: "1,000 tasks, each with its own mutex",
-        goals: &[Limit(0.75, "limit, tasks")],
+        goals: &[Limit(0.75, "minimal, tasks")],
         kind: Kind::Locks,
         crew: 1000,
         processes: 1,
         entries: &[
             ours("locks-tasks"),
             curator("locks"),
+            python("locks"),
             kazoo("locks"),
             own_crate("crate-locks"),
             variant("pipelined", Program::Limit, "cycles"),
             limit("bursts"),
-            variant("limit, names", Program::Limit, "named-bursts"),
-            variant("limit, tasks", Program::Limit, "batches"),
+            variant("minimal, names", Program::Limit, "named-bursts"),
+            variant("minimal, tasks", Program::Limit, "batches"),
         ],
     },
     Workload {
@@ -312,7 +368,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         kind: Kind::Add,
         crew: 1,
         processes: 1,
-        entries: ADDERS,
+        entries: ONE_ADDER,
     },
     Workload {
         name: "add-16",
@@ -321,7 +377,16 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         kind: Kind::Add,
         crew: 16,
         processes: 1,
-        entries: ADDERS,
+        entries: &[
+            ours("add"),
+            c("add"),
+            curator("add"),
+            local_curator("local-add"),
+            python("add"),
+            kazoo("add"),
+            local_kazoo("local-add"),
+            limit("writes"),
+        ],
     },
     Workload {
         name: "add-1000",
@@ -341,16 +406,20 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         processes: 4,
         entries: &[
             ours("add"),
+            c("add"),
             curator("add"),
+            local_curator("local-add"),
+            python("add"),
             kazoo("add"),
+            local_kazoo("local-add"),
             variant(SERIAL, Program::Limit, "writes"),
             shared_limit("add"),
-            variant("limit, record", Program::Crate, "add-once"),
+            variant("minimal, record", Program::Crate, "add-once"),
         ],
     },
     Workload {
         name: "permits-1000",
-        title: "1,000 tasks, one rate limiter",
+        title: "1,000 tasks, one limiter, local grants",
         goals: &[],
         kind: Kind::Permits,
         crew: 1000,
@@ -389,7 +458,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         kind: Kind::Lock,
         crew: 8,
         processes: 1,
-        entries: &[ours("read"), curator("read"), kazoo("read"), limit("burst")],
+        entries: &[ours("read"), curator("read"), python("read"), kazoo("read"), limit("burst")],
     },
     Workload {
         name: "semaphore-16",
@@ -398,7 +467,15 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         kind: Kind::Lock,
         crew: 16,
         processes: 1,
-        entries: &[ours("semaphore"), curator("semaphore"), kazoo("semaphore"), limit("semaphore")],
+        entries: &[
+            ours("semaphore"),
+            curator("semaphore"),
+            local_curator("local-semaphore"),
+            python("semaphore"),
+            kazoo("semaphore"),
+            local_kazoo("local-semaphore"),
+            limit("semaphore"),
+        ],
     },
     paths("paths-lock-1", "1 thread, a new mutex", 1, &[Times(OURS, 0.8, LIMIT)], NEW_MUTEXES),
     paths("paths-lock-16", "16 threads, a new mutex", 16, &[Times(OURS, 0.55, LIMIT)], NEW_MUTEXES),
@@ -416,21 +493,33 @@ pub(crate) const WORKLOADS: &[Workload] = &[
     plain("service-lock-2560", "2,560 tasks and mutexes", Kind::Locks, (1, 2560), SERVICE_LOCKS),
     plain("service-add-256", "256 tasks and counters", Kind::Paths, (1, 256), SERVICE_ADDS),
     plain("service-add-2560", "2,560 tasks and counters", Kind::Paths, (1, 2560), SERVICE_ADDS),
-    plain("service-check-256", "256 tasks and rate limiters", Kind::Paths, (1, 256), SERVICE_CHECKS),
-    plain("service-check-2560", "2,560 tasks and rate limiters", Kind::Paths, (1, 2560), SERVICE_CHECKS),
+    plain(
+        "service-check-256",
+        "256 tasks and limiters, grants by a write",
+        Kind::Paths,
+        (1, 256),
+        SERVICE_CHECKS,
+    ),
+    plain(
+        "service-check-2560",
+        "2,560 tasks and limiters, grants by a write",
+        Kind::Paths,
+        (1, 2560),
+        SERVICE_CHECKS,
+    ),
+    plain("service-refuse-256", "256 tasks and limiters, refusals", Kind::Paths, (1, 256), SERVICE_REFUSALS),
+    plain(
+        "service-local-256",
+        "256 tasks, one limiter, local grants",
+        Kind::Permits,
+        (1, 256),
+        SERVICE_LOCAL_GRANTS,
+    ),
     waiters("waiters-1", "1 task", 1),
     waiters("waiters-10", "10 tasks", 10),
     waiters("waiters-100", "100 tasks", 100),
     waiters("waiters-1000", "1,000 tasks", 1000),
-    Workload {
-        name: "waiters-10000",
-        title: "10,000 tasks",
-        goals: &[],
-        kind: Kind::Lock,
-        crew: 10_000,
-        processes: 1,
-        entries: &[ours("lock-tasks")],
-    },
+    waiters("waiters-10000", "10,000 tasks", 10_000),
     plain("scale-waiters-4", "4 waiters on one mutex, from 4 processes", Kind::Lock, (4, 1), QUEUE),
     plain("scale-waiters-100", "100 waiters on one mutex, from 4 processes", Kind::Lock, (4, 25), QUEUE),
     plain("scale-waiters-1000", "1,000 waiters on one mutex, from 4 processes", Kind::Lock, (4, 250), QUEUE),
@@ -484,7 +573,7 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         kind: Kind::Add,
         crew: 1,
         processes: 1,
-        entries: ADDERS,
+        entries: ONE_ADDER,
     },
     Workload {
         name: "others-1",

@@ -23,6 +23,9 @@ const PERMITS: u64 = 1_000_000;
 /// The period of each user's limit, and the window of each user's count.
 const HOUR: Duration = Duration::from_secs(3600);
 
+/// The period of a service's limits. So few permits become free each second that no client reserves any in advance.
+const DAY: Duration = Duration::from_secs(86_400);
+
 /// The number of tasks that share the work if there are more mutexes.
 const MUTEX_TASKS: usize = 1000;
 
@@ -106,6 +109,9 @@ impl Contestant for Ours {
             "random-add" => laps::at_random(job, || Ok(counter().add(1).wait().map(drop)?)),
             "add-tasks" => self.tasks(job, |_, laps| add_in_a_task(counter(), laps)),
             "permits-tasks" => self.tasks(job, |_, laps| acquire_permits_in_a_task(limiter(), laps)),
+            verb @ "service-local" => {
+                self.tasks(job, |_, laps| serve_key(self.client.clone(), verb.into(), job.path.clone(), laps))
+            }
             verb if verb.starts_with("service-") => self.tasks(job, |number, laps| {
                 serve_key(self.client.clone(), verb.into(), format!("{}/{number}", job.path), laps)
             }),
@@ -142,6 +148,7 @@ fn call_once(client: &Client, job: &Job, mut laps: Laps) -> Result<Laps> {
 
 /// Repeats the call of a service, each time with a new handle.
 async fn serve_key(client: Client, verb: String, path: String, mut laps: Laps) -> Result<Laps> {
+    let check = |permits, per| client.rate_limiter(&path, permits, per).check(1).timeout(TIMEOUT);
     while let Some(start) = laps.start() {
         match verb.as_str() {
             "service-lock" => {
@@ -149,10 +156,10 @@ async fn serve_key(client: Client, verb: String, path: String, mut laps: Laps) -
                 guard.release().timeout(TIMEOUT).await?;
             }
             "service-add" => _ = client.counter(&path).add(1).timeout(TIMEOUT).await?,
-            "service-check" => {
-                let limiter = client.rate_limiter(&path, PERMITS, Duration::from_secs(1));
-                _ = limiter.check(1).timeout(TIMEOUT).await?;
-            }
+            // Only a check with the workload's decision counts.
+            "service-check" => while !check(100_000, DAY).await?.allowed {},
+            "service-refuse" => while check(1, DAY).await?.allowed {},
+            "service-local" => while !check(PERMITS, Duration::from_secs(1)).await?.allowed {},
             verb => return Err(format!("ours does not {verb}").into()),
         }
         laps.end(start);
