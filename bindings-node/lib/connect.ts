@@ -24,8 +24,17 @@ import { type ConnectOptions, connectOptions } from './options.js'
  * ```
  */
 export async function connect(hosts: string, options?: ConnectOptions): Promise<Client> {
-  const { native: checked, locksPath, signal } = connectOptions(options)
-  const servers = check.hosts(hosts)
+  const checked = connectOptions(options)
+  return await open(check.hosts(hosts), checked)
+}
+
+/**
+ * Connects with arguments that have been checked.
+ *
+ * @internal
+ */
+export async function open(servers: string, options: ReturnType<typeof connectOptions>): Promise<Client> {
+  const { native: checked, locksPath, signal } = options
   closeAtExit()
   publishLog()
   const connecting = settle(

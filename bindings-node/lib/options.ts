@@ -167,10 +167,10 @@ const CONNECT_OPTIONS = [
 ] as const
 
 /** @internal */
-export function connectOptions(given: ConnectOptions | undefined) {
+export function connectOptions(given: ConnectOptions | undefined, defaults = { wait: true }) {
   const options = check.options(given, CONNECT_OPTIONS)
   const { sessionTimeout = 10_000, connectTimeout = 10_000, identity, auth, acl = 'open', tls, signal } = options
-  const { gracePeriod, locksPath = '/locks', maxEphemeralBytes, sasl, wait = true } = options
+  const { gracePeriod, locksPath = '/locks', maxEphemeralBytes, sasl, wait = defaults.wait } = options
   return {
     native: {
       sessionTimeout: check.milliseconds('sessionTimeout', sessionTimeout) ?? Infinity,

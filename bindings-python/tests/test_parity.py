@@ -61,7 +61,7 @@ NOT_AWAITED = {
 # Their argument fn may be async.
 TAKES_ASYNC_FUNCTION = {("MissGuard", "load"), ("Once", "run"), ("Election", "run")}
 
-CLASSES = sorted(set(aio.__all__) - AIO_CLASSES - {"connect", "locked"})
+CLASSES = sorted(set(aio.__all__) - AIO_CLASSES - {"connect", "locked", "shared_client"})
 
 
 def _members(of: type) -> dict[str, Any]:
@@ -140,6 +140,9 @@ def test_parameters_and_defaults_are_the_same(name: str) -> None:
 def test_functions_have_the_same_parameters() -> None:
     assert _parameters(zkcoord.connect) == _parameters(aio.connect)
     assert _parameters(zkcoord.locked) == _parameters(aio.locked)
+    assert [one[:3] for one in _parameters(zkcoord.shared_client)] == [
+        one[:3] for one in _parameters(aio.shared_client)
+    ]
 
 
 @pytest.mark.parametrize("name", CLASSES)

@@ -129,8 +129,6 @@ class Client(
     exits. If it and everything made from it become unreachable before, it is closed with a :class:`ResourceWarning`.
     """
 
-    _is_shared = False
-
     _mutex_class = Mutex
     _reentrant_mutex_class = ReentrantMutex
     _rw_lock_class = RwLock
@@ -316,7 +314,7 @@ class Client(
 
     def __exit__(self, kind: object, *_: object) -> None:
         with exiting_block(kind):
-            if self._is_shared and not self._closed:
+            if self._outlives_block():
                 # A child of multiprocessing or Celery may end without exit handlers.
                 self._native.flush_counters().wait()
             else:

@@ -27,10 +27,40 @@ class _Options(TypedDict, total=False):
     wait: bool
 
 
-# A list, because arguments need not be hashable.
-_clients: list[tuple[object, Client]] = []
-# By process id: a child may inherit a lock that is held, or one from before gevent's patching.
-_locks: dict[int, "threading.RLock"] = {}
+class _Registry:
+    """Clients by their arguments. It connects one at a time."""
+
+    def __init__(self) -> None:
+        # A list, because arguments need not be hashable.
+        self._clients: list[tuple[object, Client]] = []
+        # By process id: a child may inherit a lock that is held, or one from before gevent's patching.
+        self._locks: dict[int, threading.RLock] = {}
+
+    def get(self, hosts: str, options: _Options) -> Client:
+        arguments = {**options, "hosts": hosts, "sasl": native_sasl(options.get("sasl"))}
+        if client := self._find(arguments):
+            return client
+        with self._locks.setdefault(os.getpid(), threading.RLock()):
+            if client := self._find(arguments):
+                return client
+            new = connect(hosts, **options)
+            # A signal handler or an unpatched greenlet reenters the lock, and may have connected meanwhile.
+            if client := self._find(arguments):
+                new.close()
+                return client
+            new._is_shared = True
+            self._clients = [*(entry for entry in self._clients if _is_open(entry[1])), (arguments, new)]
+            return new
+
+    def _find(self, arguments: object) -> Client | None:
+        for given, client in self._clients:
+            if given == arguments and _is_open(client):
+                return client
+        return None
+
+
+# Two, so that an event loop is never blocked by a thread that waits for a server.
+_waiting, _immediate = _Registry(), _Registry()
 
 
 def shared_client(hosts: str, **options: Unpack[_Options]) -> Client:
@@ -53,24 +83,7 @@ def shared_client(hosts: str, **options: Unpack[_Options]) -> Client:
         zkcoord.shared_client("zk1:2181,zk2:2181/app").counter("/counters/runs").increment()
     """
     options.setdefault("wait", False)
-    arguments = {**options, "hosts": hosts, "sasl": native_sasl(options.get("sasl"))}
-    if client := _find(arguments):
-        return client
-    with _locks.setdefault(os.getpid(), threading.RLock()):
-        if client := _find(arguments):
-            return client
-        new = connect(hosts, **options)
-        # A signal handler or an unpatched greenlet reenters the lock, and may have connected meanwhile.
-        if client := _find(arguments):
-            new.close()
-            return client
-        new._is_shared = True
-        _clients[:] = [*(entry for entry in _clients if _is_open(entry[1])), (arguments, new)]
-        return new
-
-
-def _find(arguments: object) -> Client | None:
-    return next((client for given, client in _clients if given == arguments and _is_open(client)), None)
+    return (_waiting if options["wait"] is True else _immediate).get(hosts, options)
 
 
 def _is_open(client: Client) -> bool:

@@ -25,6 +25,8 @@ from zkcoord.sweep_report import SweepReport
 class ClientOperations(PublicObject):
     """The methods of a client that do not wait, and the operations of those that do."""
 
+    _is_shared = False
+
     def __init__(self, native: _zkcoord.Client, hosts: str) -> None:
         self._native = native
         self._hosts = hosts
@@ -130,9 +132,14 @@ class ClientOperations(PublicObject):
         self._closed = True  # even if waiting for the operation fails
         return operation
 
+    def _outlives_block(self) -> bool:
+        """Returns whether the end of a ``with`` block leaves this client open."""
+        # The state tells whether a shared client's twin in the other API has closed their session.
+        return self._is_shared and not self._closed and self.state != "closed"
+
     def __del__(self) -> None:
         # If _closed is missing, __init__ was interrupted. The exit of the interpreter closes all clients.
-        if getattr(self, "_closed", True) or sys.is_finalizing():
+        if getattr(self, "_closed", True) or self._is_shared or sys.is_finalizing():
             return
         try:
             is_open = self._native.state() != "closed"

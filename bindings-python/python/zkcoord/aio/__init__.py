@@ -33,6 +33,7 @@ from zkcoord.aio.reentrant_mutex import ReentrantMutex
 from zkcoord.aio.rw_lock import RwLock
 from zkcoord.aio.semaphore import Semaphore
 from zkcoord.aio.shards import Shards
+from zkcoord.aio.shared import shared_client
 from zkcoord.aio.striped_counter import StripedCounter
 from zkcoord.aio.unique_numbers import UniqueNumbers
 from zkcoord.aio.value import Value, ValueWatch
@@ -69,4 +70,5 @@ __all__ = [
     "WindowCounter",
     "connect",
     "locked",
+    "shared_client",
 ]

@@ -180,4 +180,8 @@ class Client(
 
     async def __aexit__(self, kind: object = None, *_: object) -> None:
         with exiting_block(kind):
-            await self.close()
+            if self._outlives_block():
+                # uvicorn may end without exit handlers.
+                await result_of(self._native.flush_counters())
+            else:
+                await self.close()
