@@ -53,7 +53,9 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
-        return self._acquire(given, lambda options: self._native.acquire(limit, options, current_greenlet()))
+        return self._acquire(
+            given, limit, lambda options: self._native.acquire(limit, options, current_greenlet())
+        )
 
     def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires all the mutexes if all of them are free. Returns ``None`` if one is not.

@@ -70,7 +70,9 @@ class Mutex(MutexOperations, Lock):
                 write_report(fence=guard.token)
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
-        guard = self._acquire(given, lambda options: self._native.acquire(limit, options, current_greenlet()))
+        guard = self._acquire(
+            given, limit, lambda options: self._native.acquire(limit, options, current_greenlet())
+        )
         if self._is_reentrant():
             check_reentry(guard, self._subject)
         return guard

@@ -61,7 +61,9 @@ class Semaphore(SemaphoreOperations, Lock):
         """
         given = checked(max_hold, max_waiters, on_queued)
         wanted, limit = _arguments.count("permits", permits), _arguments.timeout(timeout)
-        return self._acquire(given, lambda options: self._native.acquire(wanted, limit, options))
+        return self._acquire(
+            given, limit, lambda options: self._native.acquire(wanted, limit, options), wanted
+        )
 
     def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires ``permits`` if they are free and nobody waits before. Returns ``None`` otherwise.
@@ -79,7 +81,7 @@ class Semaphore(SemaphoreOperations, Lock):
             ZkcoordError: Otherwise as :meth:`acquire`.
         """
         wanted = _arguments.count("permits", permits)
-        return self._try_acquire(self._native.try_acquire(wanted, _arguments.timeout(timeout)))
+        return self._try_acquire(self._native.try_acquire(wanted, _arguments.timeout(timeout)), wanted)
 
     def inspect(self, timeout: float | timedelta | None = None) -> Queue:
         """Returns the holders of permits, one entry for each permit, and after them those that wait.

@@ -4,17 +4,22 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Callable
-from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, cast, overload
 
 from zkcoord import _zkcoord
 from zkcoord._arguments import lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
 from zkcoord._blocking.block import Block
+from zkcoord._blocking.event_loop import LoopAcquire, running_loop
 from zkcoord._blocking.locked import Locked
 from zkcoord._operations.advice import LockAdvice
+from zkcoord._operations.client import ClientOperations
 from zkcoord._runtime import cooperative
 from zkcoord._runtime.spans import Subject, Traced
 from zkcoord.guard import Guard
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -25,6 +30,7 @@ class Lock(LockAdvice, Block[Guard]):
 
     _client: object
     _subject: Subject
+    _capacity = 1
 
     @abstractmethod
     def acquire(self) -> Guard:
@@ -70,19 +76,28 @@ class Lock(LockAdvice, Block[Guard]):
     def _acquire(
         self,
         options: _zkcoord._AcquireOptions,
+        timeout: float | None,
         begin: Callable[[_zkcoord._AcquireOptions], _zkcoord.Op[_zkcoord.Guard]],
+        permits: int = 1,
     ) -> Guard:
+        in_loop = (loop := running_loop()) and self._in_loop(loop, permits)
+        if in_loop and timeout != 0:
+            in_loop.warn_if_blocked(self._capacity)
         if (on_queued := options["on_queued"]) is not None:
             options["on_queued"] = cooperative.callback(on_queued)
         start_span = cast("Traced", self._client)._start_span
         if start_span is None:
-            return Guard(begin(options).wait(), self._client)
-        with start_span(self._subject) as span:
-            native = begin(span.watch_queue(options)).wait()
-            span.set_result(native)
-        return Guard(native, self._client)
+            native = begin(options).wait()
+        else:
+            with start_span(self._subject) as span:
+                native = begin(span.watch_queue(options)).wait()
+                span.set_result(native)
+        guard = Guard(native, self._client)
+        if in_loop:
+            in_loop.record(guard)
+        return guard
 
-    def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None]) -> Guard | None:
+    def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None], permits: int = 1) -> Guard | None:
         start_span = cast("Traced", self._client)._start_span
         if start_span is None:
             native = operation.wait()
@@ -90,4 +105,14 @@ class Lock(LockAdvice, Block[Guard]):
             with start_span(self._subject) as span:
                 native = operation.wait()
                 span.set_result(native)
-        return None if native is None else Guard(native, self._client)
+        if native is None:
+            return None
+        guard = Guard(native, self._client)
+        if in_loop := (loop := running_loop()) and self._in_loop(loop, permits):
+            in_loop.record(guard)
+        return guard
+
+    def _in_loop(self, loop: AbstractEventLoop, permits: int) -> LoopAcquire | None:
+        if self._is_reentrant():
+            return None  # the tasks of a thread share such a lock, of which reentry.py warns
+        return LoopAcquire(loop, cast("ClientOperations", self._client)._hosts, self._subject, permits)
