@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from datetime import timedelta
 from typing import Self
 
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord._operations.block_exit import exiting_block
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.connect import connect_operation
@@ -43,6 +44,7 @@ from zkcoord.value import Value
 from zkcoord.window_counter import WindowCounter
 
 
+@takes_secrets
 def connect(
     hosts: str,
     *,

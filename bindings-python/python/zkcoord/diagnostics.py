@@ -2,20 +2,23 @@
 
 from __future__ import annotations
 
+import inspect
 from datetime import timedelta
 from typing import Any
 
 import zkcoord
 from zkcoord import _arguments
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord._operations.connect import connect_operation
 from zkcoord.client import Client
 
 __all__ = ["connect_to_inspect", "empty_directories", "missing_chroot"]
 
 
+@takes_secrets
 def connect_to_inspect(hosts: str, **options: object) -> Client:
     """Connects as :func:`zkcoord.connect` does, with the same options, but does not create a missing chroot."""
-    arguments: dict[str, Any] = {**(zkcoord.connect.__kwdefaults__ or {}), **options}
+    arguments: dict[str, Any] = {**(inspect.unwrap(zkcoord.connect).__kwdefaults__ or {}), **options}
     return Client(connect_operation(hosts, create_chroot=False, **arguments).wait(), hosts)
 
 

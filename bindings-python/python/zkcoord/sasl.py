@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import final
 
 from zkcoord import _zkcoord
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord.errors import InvalidArgument
 
 
@@ -27,6 +28,7 @@ class Sasl:
         raise TypeError("use Sasl.digest(user, password) or Sasl.kerberos()")
 
     @staticmethod
+    @takes_secrets
     def digest(user: str, password: str) -> Sasl:
         """Returns a login by DIGEST-MD5.
 

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from datetime import timedelta
 from typing import TypedDict, Unpack
 
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord.client import Client, connect
 from zkcoord.errors import ForkedError
 from zkcoord.literals import Acl
@@ -63,6 +64,7 @@ class _Registry:
 _waiting, _immediate = _Registry(), _Registry()
 
 
+@takes_secrets
 def shared_client(hosts: str, **options: Unpack[_Options]) -> Client:
     """Returns this process's client for these arguments, and connects on first use.
 
@@ -82,8 +84,8 @@ def shared_client(hosts: str, **options: Unpack[_Options]) -> Client:
 
         zkcoord.shared_client("zk1:2181,zk2:2181/app").counter("/counters/runs").increment()
     """
-    options.setdefault("wait", False)
-    return (_waiting if options["wait"] is True else _immediate).get(hosts, options)
+    wait = options.setdefault("wait", False)
+    return (_waiting if wait is True else _immediate).get(hosts, options)
 
 
 def _is_open(client: Client) -> bool:

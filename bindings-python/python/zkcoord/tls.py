@@ -6,6 +6,7 @@ import os
 from dataclasses import dataclass
 
 from zkcoord import _arguments, _zkcoord
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord.errors import InvalidArgument
 
 
@@ -43,12 +44,25 @@ class Tls:
 
     def __post_init__(self) -> None:
         for name in ("ca", "cert", "key"):
-            _arguments.optional(_arguments.file, f"tls.{name}", getattr(self, name))
+            _arguments.optional(_file, f"tls.{name}", getattr(self, name))
         _arguments.optional(_arguments.secret, "tls.key_password", self.key_password)
         _arguments.boolean("tls.verify_hostname", self.verify_hostname)
 
     def __repr__(self) -> str:
         return f"Tls(ca={_shown(self.ca)}, cert={_shown(self.cert)}, verify_hostname={self.verify_hostname})"
+
+
+Tls.__init__ = takes_secrets(Tls.__init__)  # type: ignore[method-assign]
+
+
+def _file(name: str, value: object) -> str:
+    """Checks the path of a file. Neither the error nor its cause contains the value, which may be a key."""
+    try:
+        return _arguments.file(name, value)
+    except InvalidArgument as error:
+        if error.value is None:
+            raise
+    raise InvalidArgument(f"{name}: cannot be encoded as a path on this system", name=name, kind="value")
 
 
 def _shown(file: str | os.PathLike[str] | None) -> str:

@@ -23,6 +23,7 @@ These decide neither an outcome nor a warning:
 
 - ``methods.py`` makes a ``TypeError`` name the public class, and assumes that a function can be rebuilt from its
   code. For mocks it sets asyncio's private mark of a coroutine function, which can go once we require Python 3.12.
+- ``secrets.py`` removes our variables from a traceback. It assumes that a cleared frame keeps its code and its line.
 - ``decision.py`` saves time. It assumes that ``__class__`` can be assigned between classes with equal slots.
 
 Elsewhere the package relies on a few undocumented names: ``asyncio._get_running_loop`` and ``_queue`` in ``_runtime``,

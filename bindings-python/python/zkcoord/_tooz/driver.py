@@ -12,6 +12,7 @@ from tooz import coordination, utils
 from tooz.coordination import Capabilities, Characteristics, CoordinatorResult
 
 import zkcoord
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord._tooz.errors import translated
 from zkcoord._tooz.groups import LEADER, LOCKS, Groups
 from zkcoord._tooz.lock import Lock
@@ -36,6 +37,7 @@ class Driver(coordination.CoordinationDriverCachedRunWatchers, coordination.Coor
         Characteristics.SEQUENTIAL,
     )
 
+    @takes_secrets
     def __init__(self, member_id: bytes, parsed_url: SplitResult, options: dict[str, Any]) -> None:
         super().__init__(member_id, parsed_url, options)
         self._settings = Settings(parsed_url, options)

@@ -12,6 +12,7 @@ from oslo_utils import strutils
 from tooz import utils
 
 import zkcoord
+from zkcoord._interpreter.secrets import takes_secrets
 
 
 def text(name: str | bytes) -> str:
@@ -25,6 +26,7 @@ def text(name: str | bytes) -> str:
 class Settings:
     """The servers, the credentials and the place of the nodes."""
 
+    @takes_secrets
     def __init__(self, url: SplitResult, options: dict[str, Any]) -> None:
         self._url = url
         self._options = utils.collapse(options, exclude={"hosts"})
@@ -40,6 +42,7 @@ class Settings:
         joined = posixpath.join(self._namespace, *map(text, names))
         return "/" + "/".join(filter(None, joined.split("/")))
 
+    @takes_secrets
     def connect(self, identity: str) -> zkcoord.Client:
         """Opens a session."""
         credentials, _, first = self._url.netloc.rpartition("@")

@@ -6,6 +6,8 @@ from collections.abc import Callable, Sequence
 from datetime import timedelta
 from typing import Self
 
+from zkcoord import _zkcoord
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord._operations.block_exit import exiting_block
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.connect import connect_operation
@@ -43,6 +45,7 @@ from zkcoord.sweep_report import SweepReport
 from zkcoord.tls import Tls
 
 
+@takes_secrets
 def connect(
     hosts: str,
     *,
@@ -80,8 +83,12 @@ def connect(
         grace_period=grace_period,
     )
 
+    # Apart from the coroutine, whose variables a traceback would show: invalid hosts may contain a password.
+    def client_of(native: _zkcoord.Client) -> Client:
+        return Client(native, hosts)
+
     async def connect() -> Client:
-        return Client(await result_of(operation), hosts)
+        return client_of(await result_of(operation))
 
     return Awaiting(connect())
 

@@ -4,12 +4,14 @@ from typing import Unpack
 from weakref import WeakKeyDictionary
 
 from zkcoord import _arguments, shared
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord.aio.client import Client
 from zkcoord.client import Client as BlockingClient
 
 _twins: WeakKeyDictionary[BlockingClient, Client] = WeakKeyDictionary()
 
 
+@takes_secrets
 def shared_client(hosts: str, **options: Unpack[shared._Options]) -> Client:
     """Returns this process's client for these arguments, and connects on first use. It is not awaited.
 
