@@ -7,6 +7,7 @@ import { isDate, isGeneratorFunction, isGeneratorObject, isMap, isPromise, isUin
 
 import native from '../native.cjs'
 import { type ArgumentKind, argumentError, type InvalidArgumentError } from './error.js'
+import { warnIfLazy } from './lazy_result.js'
 
 /**
  * Makes the error for an argument that is not acceptable.
@@ -114,11 +115,21 @@ export function callable<F>(argument: string, value: F): F {
 }
 
 /**
- * Checks the settled result of a function that works under a lock. A generator would do its work after the release.
+ * Checks the settled result of a function that works under a lock, which is released next.
  *
  * @internal
  */
 export function finished<T>(argument: string, result: T): T {
+  warnIfLazy(argument, result)
+  return notGenerator(argument, result)
+}
+
+/**
+ * Checks the settled result of a function. A generator has not done its work yet.
+ *
+ * @internal
+ */
+export function notGenerator<T>(argument: string, result: T): T {
   if (!isGeneratorObject(result)) return result
   const problem = 'returned a generator, so its work has not been done: iterate over it in the function'
   throw argumentError(`${argument}: ${problem}`, { name: argument, kind: 'type' })
@@ -156,13 +167,19 @@ export function text(argument: string, value: string): string {
 }
 
 /**
- * Checks the argument `hosts`. The message does not show a value with an `@` or a `=`, which may contain a password.
+ * Checks the argument `hosts`. The message does not show a value that may contain a password: one with an `@` or a `=`, or an
+ * object, such as the options.
  *
  * @internal
  */
 export function hosts(value: string): string {
   const isText = typeof value === 'string' && value.isWellFormed() && !value.includes('\0')
-  if (isText || !/[@=]/.test(inspect(value))) return text('hosts', value)
+  if (isText) return value
+  if (!/[@=]/.test(inspect(value))) {
+    const hasObject = [value as unknown].flat().some((part) => typeof part === 'object' && part !== null)
+    if (hasObject) throw invalid('hosts', typeof value, 'must be a string')
+    return text('hosts', value)
+  }
   const message = 'hosts: must be a string without credentials, lone surrogates and U+0000'
   throw argumentError(message, { name: 'hosts', kind: 'value' })
 }

@@ -184,7 +184,7 @@ async function loadInTurn<T>(
 ): Promise<NonNullable<T> | null> {
   let value: T
   try {
-    value = check.finished('fn', await fn())
+    value = check.notGenerator('fn', await fn())
   } catch (error) {
     turn.giveOn()
     throw error

@@ -168,6 +168,8 @@ const CONNECT_OPTIONS = [
 
 /** @internal */
 export function connectOptions(given: ConnectOptions | undefined, defaults = { wait: true }) {
+  // The message shows the type only: the value may be a password.
+  if (typeof given === 'string') throw check.invalid('options', typeof given, 'must be an object')
   const options = check.options(given, CONNECT_OPTIONS)
   const { sessionTimeout = 10_000, connectTimeout = 10_000, identity, auth, acl = 'open', tls, signal } = options
   const { gracePeriod, locksPath = '/locks', maxEphemeralBytes, sasl, wait = defaults.wait } = options
