@@ -62,7 +62,8 @@ def _file(name: str, value: object) -> str:
     except InvalidArgument as error:
         if error.value is None:
             raise
-    raise InvalidArgument(f"{name}: cannot be encoded as a path on this system", name=name, kind="value")
+    message = f"{name} of type {type(value).__name__}: cannot be encoded as a path on this system"
+    raise InvalidArgument(message, name=name, kind="value")
 
 
 def _shown(file: str | os.PathLike[str] | None) -> str:

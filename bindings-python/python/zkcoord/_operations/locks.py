@@ -15,7 +15,7 @@ from zkcoord.literals import Scheme
 _Mutex = TypeVar("_Mutex")
 _ReentrantMutex = TypeVar("_ReentrantMutex")
 _RwLock = TypeVar("_RwLock")
-_Semaphore = TypeVar("_Semaphore")
+_Semaphore = TypeVar("_Semaphore", bound="SemaphoreOperations")
 _MultiMutex = TypeVar("_MultiMutex")
 
 _SIDES = ("read", "write")
@@ -28,7 +28,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
     _mutex_class: Callable[[_zkcoord.Mutex, object, str, Subject], _Mutex]
     _reentrant_mutex_class: Callable[[_zkcoord.ReentrantMutex, object, str, Subject], _ReentrantMutex]
     _rw_lock_class: Callable[[_Mutex, _Mutex, str], _RwLock]
-    _semaphore_class: Callable[[_zkcoord.Semaphore, object, str, Subject, int], _Semaphore]
+    _semaphore_class: Callable[[_zkcoord.Semaphore, object, str, Subject], _Semaphore]
     _multi_mutex_class: Callable[[_zkcoord.MultiMutex, object, str, Subject], _MultiMutex]
 
     def mutex(
@@ -144,11 +144,11 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
             with client.semaphore("/limits/downloads", permits=10).acquire(timeout=5):
                 download()
         """
-        path, capacity = _arguments.text("path", path), _arguments.count("semaphore.permits", permits)
-        native = self._native.semaphore(path, capacity, _arguments.labels(identity, name))
-        return self._semaphore_class(
-            native, self, f"{path} permits={permits}", ("semaphore", name, path), capacity
-        )
+        checked, capacity = _arguments.text("path", path), _arguments.count("semaphore.permits", permits)
+        native = self._native.semaphore(checked, capacity, _arguments.labels(identity, name))
+        made = self._semaphore_class(native, self, f"{path} permits={permits}", ("semaphore", name, path))
+        made._capacity = capacity
+        return made
 
     def multi_mutex(
         self,
@@ -193,11 +193,7 @@ class MutexOperations(RecipeWithStats[_zkcoord.Mutex | _zkcoord.ReentrantMutex])
 class SemaphoreOperations(RecipeWithStats[_zkcoord.Semaphore]):
     """The operations of a semaphore, except for acquiring permits."""
 
-    def __init__(
-        self, native: _zkcoord.Semaphore, client: object, name: str, subject: Subject, capacity: int
-    ) -> None:
-        super().__init__(native, client, name, subject)
-        self._capacity = capacity
+    _capacity: int
 
     def _inspect(self, timeout: float | timedelta | None) -> _zkcoord.Op[Queue]:
         return self._native.inspect(_arguments.timeout(timeout)).then(_queue)
