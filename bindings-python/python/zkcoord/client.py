@@ -316,7 +316,7 @@ class Client(
 
     def __exit__(self, kind: object, *_: object) -> None:
         with exiting_block(kind):
-            if self._outlives_block():
+            if self._is_shared and not self._closed:
                 # A child of multiprocessing or Celery may end without exit handlers.
                 self._native.flush_counters().wait()
             else:

@@ -132,11 +132,6 @@ class ClientOperations(PublicObject):
         self._closed = True  # even if waiting for the operation fails
         return operation
 
-    def _outlives_block(self) -> bool:
-        """Returns whether the end of a ``with`` block leaves this client open."""
-        # The state tells whether a shared client's twin in the other API has closed their session.
-        return self._is_shared and not self._closed and self.state != "closed"
-
     def __del__(self) -> None:
         # If _closed is missing, __init__ was interrupted. The exit of the interpreter closes all clients.
         if getattr(self, "_closed", True) or self._is_shared or sys.is_finalizing():

@@ -187,7 +187,7 @@ class Client(
 
     async def __aexit__(self, kind: object = None, *_: object) -> None:
         with exiting_block(kind):
-            if self._outlives_block():
+            if self._is_shared and not self._closed:
                 # uvicorn may end without exit handlers.
                 await result_of(self._native.flush_counters())
             else:
