@@ -25,6 +25,8 @@ from zkcoord.sweep_report import SweepReport
 class ClientOperations(PublicObject):
     """The methods of a client that do not wait, and the operations of those that do."""
 
+    _is_shared = False
+
     def __init__(self, native: _zkcoord.Client, hosts: str) -> None:
         self._native = native
         self._hosts = hosts
@@ -132,7 +134,7 @@ class ClientOperations(PublicObject):
 
     def __del__(self) -> None:
         # If _closed is missing, __init__ was interrupted. The exit of the interpreter closes all clients.
-        if getattr(self, "_closed", True) or sys.is_finalizing():
+        if getattr(self, "_closed", True) or self._is_shared or sys.is_finalizing():
             return
         try:
             is_open = self._native.state() != "closed"
