@@ -72,10 +72,9 @@ async function leaveOpen(): Promise<void> {}
 
 // The registry is global, because some development servers reload packages too. Each installed copy of this package has its own,
 // because the errors and owners of one copy mean nothing to another.
-const REGISTRY = Symbol.for(`zkcoord.sharedClients ${__filename}`)
-
 function registry(): Registry {
-  const globals = globalThis as { [REGISTRY]?: Registry }
-  globals[REGISTRY] ??= new Registry()
-  return globals[REGISTRY]
+  const key = Symbol.for(`zkcoord.sharedClients ${__filename}`)
+  const globals = globalThis as Record<symbol, Registry | undefined>
+  globals[key] ??= new Registry()
+  return globals[key]
 }
