@@ -30,6 +30,7 @@ LIMITS = (
 )
 # The workloads in which many threads of one process, or of several, want the same thing.
 SHARED = ("lock-8", "lock-32", "lock-4x4", "semaphore-16", "add-16", "add-4x4")
+PEER_VARIANTS = (", local lock", ", backoff")
 C, PYTHON = "zkcoord, C", "zkcoord, Python"
 # The columns of the main table. Each peer follows the language that it is compared with.
 COLUMNS = ("zkcoord", C, "Curator", "crate", "minimal", PYTHON, "kazoo")
@@ -154,7 +155,7 @@ def charts(parts: dict[str, Result]) -> dict[str, str]:
             ],
             2,
         ),
-        "latency.svg": draw([(w["title"], [latency(row) for row in measured(w)]) for w in near], 2),
+        "latency.svg": draw([(w["title"], [latency(row) for row in without_variants(w)]) for w in near], 2),
         "round-trips.svg": draw(
             [
                 (
@@ -169,7 +170,7 @@ def charts(parts: dict[str, Result]) -> dict[str, str]:
         ),
         "fairness.svg": draw(
             [
-                (w["title"], [share(row) for row in measured(w) if row["label"] not in LIMITS])
+                (w["title"], [share(row) for row in without_variants(w) if row["label"] not in LIMITS])
                 for w in near
                 if w["name"] in SHARED
             ],
@@ -188,12 +189,17 @@ def table(head: list[str], rows: list[list[str]]) -> str:
 
 
 def by_label(workload: Result) -> dict[str, Result]:
-    """Returns the rows of a workload that have figures, by their contestants. A peer gets its faster variant."""
+    """Returns the rows of a workload that have figures, by their contestants. A peer gets its fastest variant."""
     rows = {row["label"]: row for row in measured(workload)}
-    for peer in ("Curator", "kazoo"):
-        if local := rows.pop(f"{peer}, local lock", None):
-            rows[peer] = max(rows[peer], local, key=lambda row: row["ops_per_s"]) | {"label": peer}
+    for label in [label for label in rows if label.endswith(PEER_VARIANTS)]:
+        peer = label.partition(",")[0]
+        rows[peer] = max(rows[peer], rows.pop(label), key=lambda row: row["ops_per_s"]) | {"label": peer}
     return rows
+
+
+def without_variants(workload: Result) -> list[Result]:
+    """Leaves out the peers' variants, whose local lock lets threads overtake each other."""
+    return [row for row in measured(workload) if not row["label"].endswith(PEER_VARIANTS)]
 
 
 def heading(label: str) -> str:
@@ -255,8 +261,8 @@ def fleet(part: Result, hot: Result) -> str:
             lines.append([workload["title"], keys, *costs])
     for workload in hot["workloads"]:
         rows = by_label(workload)
-        lines.append(["add", f"hot, {workload['title']}", *(wait_and_writes(rows[it]) for it in labels)])
-    return table(["call", "keys", *labels], lines)
+        lines.append(["add", f"hot, {workload['title']}", wait_and_writes(rows["zkcoord"]), "", ""])
+    return table(["call", "keys", *map(heading, labels)], lines)
 
 
 def rates(part: Result, labels: tuple[str, ...]) -> str:
@@ -303,26 +309,21 @@ def counts(part: Result) -> str:
 
 
 def origins(parts: dict[str, Result]) -> str:
-    """Returns the measured commits, the machine and its software."""
-    measured_at: dict[str, list[str]] = {}
+    """Returns the measured commits, their machines and the software."""
+    runs: dict[str, list[str]] = {}
     for name, part in parts.items():
-        measured_at.setdefault(part["commit"], []).append(name)
-    main = parts["locks"]["commit"]
-    commits = [main, *(f"{it} for {', '.join(names)}" for it, names in measured_at.items() if it != main)]
-    machines = dict.fromkeys(part["machine"] for part in parts.values())
+        runs.setdefault(f"Commit {part['commit']} on {part['machine']}", []).append(name)
     versions = dict.fromkeys(one for part in parts.values() for one in part["versions"].split(", "))
     stolen = max(part.get("stolen", 0) for part in parts.values())
-    return (
-        f"- Commit: {'; '.join(commits)}\n"
-        f"- Machine: {'; '.join(machines)}; at most {stolen:.0%} steal time\n"
-        f"- Software: {', '.join(versions)}"
-    )
+    lines = [f"{run}: {', '.join(names)}" if len(runs) > 1 else run for run, names in runs.items()]
+    lines += [f"At most {stolen:.0%} steal time", f"Software: {', '.join(versions)}"]
+    return "\n".join(f"- {line}" for line in lines)
 
 
 def page(text: str, parts: dict[str, Result]) -> str:
     """Returns the page with its tables filled in, each between a line `<!-- NAME -->` and `<!-- end -->`."""
     compared = [parts["locks"], parts["counters"]]
-    service = ("zkcoord", C, "Curator", "minimal", "zkcoord, Node", "zkcoord, asyncio", "kazoo")
+    service = ("zkcoord", C, "Curator", "minimal", "zkcoord, Node", "zkcoord, asyncio", PYTHON, "kazoo")
     paths = ("zkcoord", "Curator", "minimal, record", "minimal", PYTHON, "kazoo", "Redis, limits")
     tables = {
         "origins": origins(parts),

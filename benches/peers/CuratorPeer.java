@@ -2,7 +2,6 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
@@ -13,12 +12,14 @@ import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.LongStream;
+import org.apache.curator.RetryPolicy;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.atomic.DistributedAtomicLong;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.recipes.locks.InterProcessReadWriteLock;
 import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreV2;
+import org.apache.curator.retry.BoundedExponentialBackoffRetry;
 import org.apache.curator.retry.ExponentialBackoffRetry;
 import org.apache.curator.retry.RetryNTimes;
 
@@ -55,12 +56,7 @@ public final class CuratorPeer {
             if (words[1].startsWith("one-")) {
                 return callOnce(words[1].substring(4), words[4]);
             }
-            int crew = Integer.parseInt(words[2]);
-            double seconds = Double.parseDouble(words[3]);
-            if (words[1].equals("random-add")) {
-                return addAtRandom(crew, seconds, words[4]);
-            }
-            return run(words[1], crew, seconds, words[4]);
+            return run(words[1], Integer.parseInt(words[2]), Double.parseDouble(words[3]), words[4]);
         } catch (Exception error) {
             return "failed: " + error.toString().replace('\n', ' ');
         }
@@ -82,23 +78,6 @@ public final class CuratorPeer {
         long took = System.nanoTime() - start;
         release.close();
         return score(List.of(new long[] {took}), took / 1e9);
-    }
-
-    /** Has each thread add once, at a random moment. The score's seconds are the sum of their waits. */
-    private String addAtRandom(int crew, double seconds, String path) throws Exception {
-        Callable<long[]> member = () -> {
-            Thread.sleep((long) (Math.random() * seconds * 1e3));
-            long start = System.nanoTime();
-            operation("local-add", path, 0).call();
-            return new long[] {System.nanoTime() - start};
-        };
-        ExecutorService threads = Executors.newFixedThreadPool(crew);
-        List<long[]> laps = new ArrayList<>();
-        for (Future<long[]> done : threads.invokeAll(Collections.nCopies(crew, member))) {
-            laps.add(done.get());
-        }
-        threads.shutdown();
-        return score(laps, laps.stream().mapToLong(lap -> lap[0]).sum() / 1e9);
     }
 
     private String run(String verb, int crew, double seconds, String path) throws Exception {
@@ -165,13 +144,17 @@ public final class CuratorPeer {
                     return true;
                 };
             case "add":
-                // Retries at once and forever, the policy with which it counts fastest.
-                DistributedAtomicLong counter =
-                        new DistributedAtomicLong(client, path, new RetryNTimes(Integer.MAX_VALUE, 0));
-                return () -> counter.increment().succeeded();
+                return add(path, new RetryNTimes(Integer.MAX_VALUE, 0));
+            case "backoff-add":
+                return behind(localMutex, add(path, new BoundedExponentialBackoffRetry(5, 50, 29)));
             default:
                 throw new IllegalArgumentException("Curator does not " + verb);
         }
+    }
+
+    private Callable<Boolean> add(String path, RetryPolicy retries) {
+        DistributedAtomicLong counter = new DistributedAtomicLong(client, path, retries);
+        return () -> counter.increment().succeeded();
     }
 
     /** Makes the threads of this process wait for each other here, instead of at the server. */

@@ -5,7 +5,6 @@ See benches/README.md.
 
 import os
 import queue
-import random
 import sys
 import threading
 import time
@@ -48,14 +47,13 @@ def run(operation_of: OperationOf, verb: str, path: str, crew: int, seconds: flo
         if callable(release):
             release()
         return score([[took]], took)
-    if verb == "random-add":
-        return at_random([operation_of("local-add", path, number) for number in range(crew)], seconds)
     if crew == 1:
         operation = operation_of(verb, path, 0)
         start = time.perf_counter()
         done = [laps(operation, seconds)]
         return score(done, time.perf_counter() - start)
-    ready = threading.Barrier(crew + 1)
+    starts: list[float] = []
+    ready = threading.Barrier(crew, action=lambda: starts.append(time.perf_counter()))
 
     def member(number: int) -> list[float]:
         operation = operation_of(verb, path, number)
@@ -63,25 +61,8 @@ def run(operation_of: OperationOf, verb: str, path: str, crew: int, seconds: flo
         return laps(operation, seconds)
 
     with ThreadPoolExecutor(crew) as threads:
-        members = [threads.submit(member, number) for number in range(crew)]
-        ready.wait()
-        start = time.perf_counter()
-        done = [member.result() for member in members]
-        return score(done, time.perf_counter() - start)
-
-
-def at_random(operations: list[Operation], seconds: float) -> str:
-    """Calls each operation once, at a random moment. The answer's seconds are the sum of their waits."""
-
-    def member(operation: Operation) -> float:
-        time.sleep(random.uniform(0, seconds))
-        start = time.perf_counter()
-        operation()
-        return time.perf_counter() - start
-
-    with ThreadPoolExecutor(len(operations)) as threads:
-        waits = list(threads.map(member, operations))
-    return score([[wait] for wait in waits], sum(waits))
+        done = list(threads.map(member, range(crew)))
+        return score(done, time.perf_counter() - starts[0])
 
 
 def laps(operation: Operation, seconds: float) -> list[float]:

@@ -13,6 +13,10 @@ from kazoo.retry import KazooRetry
 client = KazooClient(
     sys.argv[1], command_retry=KazooRetry(max_tries=-1, delay=0.001, backoff=1, max_delay=0.01)
 )
+# The retry policy belongs to the client.
+backoff_client = KazooClient(
+    sys.argv[1], command_retry=KazooRetry(max_tries=-1, delay=0.005, backoff=2, max_delay=0.05)
+)
 paths = itertools.count()
 # A new object would check that its node exists.
 known_counter = functools.cache(client.Counter)
@@ -37,6 +41,9 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
     if verb.startswith("local-"):
         verb = verb.removeprefix("local-")
         return behind_local_lock(verb, operation_of(verb, path, number))
+    if verb == "backoff-add":
+        patient = backoff_client.Counter(path)
+        return behind_local_lock(verb, lambda: patient.__add__(1))
     if verb == "one-add":
         return lambda: known_counter(path).__add__(1)
     if verb.startswith("one-"):
@@ -68,4 +75,5 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
 
 if __name__ == "__main__":
     client.start()
-    serve(operation_of)
+    backoff_client.start()
+    serve(functools.cache(operation_of))

@@ -16,6 +16,10 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
         return lambda: operation_of(verb.removesuffix("-new"), f"{path}/{next(paths)}", number)()
     if verb == "add-known":
         return lambda: client.counter(f"{path}/{next(paths) % 64}").increment()
+    if verb == "service-add":
+        return lambda: client.counter(f"{path}/{number}").increment(timeout=60)
+    if verb == "service-lock":
+        return lambda: client.mutex(f"{path}/{number}").acquire(timeout=60).release(timeout=60)
     if verb == "permit":
         return client.rate_limiter(path, permits=100, per=3600).try_acquire
     if verb == "add":

@@ -27,7 +27,7 @@ const WORKLOADS: [(&str, &str); 4] = [
 ];
 
 /// The contestants, each with the number of workloads that it has recipes for.
-pub(crate) const CONTESTANTS: [(&str, Program, usize); 3] =
+const CONTESTANTS: [(&str, Program, usize); 3] =
     [("zkcoord", Program::Ours, 4), ("Curator", Program::Curator, 3), ("kazoo", Program::Kazoo, 3)];
 
 /// The processes of one contestant. They have a server of their own, so that its writes are theirs.

@@ -18,6 +18,9 @@ use crate::workload::{Entry, Kind, Workload};
 /// The operations for each thread that a long slice aims at. With fewer, it would mostly measure how the threads start and stop.
 const LAPS: usize = 5;
 
+/// A JVM optimizes a method fully after at most 15,000 calls.
+const WARM_OPERATIONS: u64 = 20_000;
+
 const LONGEST_SLICE: Duration = Duration::from_secs(10);
 
 /// The processes of each program, as many as any workload needs.
@@ -149,7 +152,7 @@ fn warm_server(observer: &Observer, contestants: &mut Contestants, time: Duratio
     Ok(())
 }
 
-/// Gives the compilers of Java and Node `time` for each verb in each process.
+/// Gives the compilers of Java and Node `time` for each verb in each process, or up to four times as much to reach [`WARM_OPERATIONS`].
 fn warm_clients(
     observer: &Observer,
     contestants: &mut Contestants,
@@ -159,7 +162,8 @@ fn warm_clients(
     let mut warmed = HashSet::new();
     for workload in workloads {
         for entry in workload.entries.iter().filter(|entry| entry.program.has_jit()) {
-            let (program, verb) = (entry.program, entry.verb.trim_start_matches("local-"));
+            let (program, verb) =
+                (entry.program, entry.verb.trim_start_matches("local-").trim_start_matches("backoff-"));
             let processes = contestants.get_mut(&program).into_iter().flatten().take(workload.processes);
             for (number, process) in processes.enumerate() {
                 if !warmed.insert((program, verb, number)) {
@@ -170,8 +174,14 @@ fn warm_clients(
                     observer.create_all(&path)?;
                 }
                 let job = Job { verb: verb.into(), crew: 4, time, path };
-                if let Err(error) = process.begin(&job).and_then(|()| process.finish(&job)) {
-                    eprintln!("bench: {program:?} did not warm up: {error}");
+                // The server would still be deleting so many new paths during the rounds.
+                let (jobs, mut operations) = (if verb.ends_with("-new") { 1 } else { 4 }, 0);
+                for _ in 0..jobs {
+                    match process.begin(&job).and_then(|()| process.finish(&job)) {
+                        Ok(score) if operations + score.ops >= WARM_OPERATIONS => break,
+                        Ok(score) => operations += score.ops,
+                        Err(error) => eprintln!("bench: {program:?} did not warm up: {error}"),
+                    }
                 }
             }
         }

@@ -222,7 +222,7 @@ const NEW_LIMITERS: &[Entry] = &[
 
 /// The contestants of a service, in which each call has a timeout and a new handle for its task's key. Those that only some
 /// workloads have come last.
-const fn service(verb: &'static str, limit_verb: &'static str) -> [Entry; 7] {
+const fn service(verb: &'static str, limit_verb: &'static str) -> [Entry; 8] {
     [
         ours(verb),
         c(verb),
@@ -230,6 +230,7 @@ const fn service(verb: &'static str, limit_verb: &'static str) -> [Entry; 7] {
         variant("zkcoord, Node", Program::Node, verb),
         limit(limit_verb),
         curator(verb),
+        python(verb),
         kazoo(verb),
     ]
 }
@@ -412,6 +413,8 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             python("add"),
             kazoo("add"),
             local_kazoo("local-add"),
+            variant("Curator, backoff", Program::Curator, "backoff-add"),
+            variant("kazoo, backoff", Program::Kazoo, "backoff-add"),
             variant(SERIAL, Program::Limit, "writes"),
             shared_limit("add"),
             variant("minimal, record", Program::Crate, "add-once"),
