@@ -48,7 +48,7 @@ releases:     ## Check that programs of earlier releases still compile and run, 
 plain:        ## Test the crate as a plain dependency, without the patch and beside smol
 languages:    ## Let programs of four languages contend, be killed and elect leaders
 prometheus:   ## Test the metrics, the alerts and the dashboard with a real Prometheus
-transactions: ## Run the recipes for locks and transactions with a real PostgreSQL
+transactions: ## Run the recipes for web servers through outages and timeouts, with a real PostgreSQL
 threads:      ## Run the threads of the core in many orders, under shuttle
 simulation:   ## Run the core under the faults of fixed seeds, on virtual time
 grid:         ## Compare the cost of simulated outages with that of the last release

@@ -58,7 +58,7 @@ full_releases() { suites 1 releases "releases tests" "releases rust_tests" "rele
 
 full_servers() {
     suites 1 "${matrix_versions[@]/#/matrix }"
-    suites 2 prometheus tooz transactions
+    suites 2 prometheus tooz
 }
 
 full_packages() { suites 2 packages publishing libzkcoord runtimes plain "node check"; }

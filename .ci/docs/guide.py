@@ -29,6 +29,7 @@ from documents import INDEX, README, ROOT, TRANSLATIONS, lines, read
 RUST = "core/README.md"
 # Pages without a program, and the page whose first program tries what they install.
 TRIED_WITH = {RUST: "docs/rust.md", "docs/installation.md": "docs/c.md"}
+EXCEPTIONS = tomllib.loads((ROOT / ".ci/docs/guide.toml").read_text())
 # A row of the README's table of installations, with a command.
 INSTALL = re.compile(r"\| .* \| `([^`]+)` \| \[(\w+\.md)\]\(")
 
@@ -79,8 +80,8 @@ def blocks(page: str) -> list[Block]:
 
 def split(every: list[Block]) -> tuple[list[Block], list[str], list[str]]:
     """Returns what is to be run, what is not and why, and the rows of .ci/docs/guide.toml that name nothing."""
-    table = tomllib.loads((ROOT / ".ci/docs/guide.toml").read_text())
-    languages = table.pop("languages")
+    table = {page: rows for page, rows in EXCEPTIONS.items() if page.endswith(".md")}
+    languages = EXCEPTIONS["languages"]
     unused = {(page, start) for page, rows in table.items() for start in rows}
     to_run, left_out = [], []
     for block in every:
@@ -158,6 +159,13 @@ SUITES = (
     Suite(("c", "cpp"), (".ci/suites/libzkcoord.sh docs",), compiled),
 )
 TESTED = {language: suite for suite in SUITES for language in suite.languages}
+SERVED = Suite((), (".ci/suites/transactions.sh",), lambda: [ROOT / ".build/logs/served.txt"])
+
+
+def suite_of(block: Block) -> Suite | None:
+    """Returns the tests that must run a block."""
+    is_served = any(text in block.code for text in EXCEPTIONS["served"].get(block.page, []))
+    return SERVED if is_served else TESTED.get(block.language)
 
 
 @functools.cache
@@ -294,7 +302,8 @@ def run_all(to_run: list[Block]) -> int:
         try:
             for block in to_run:
                 started = time.monotonic()
-                passed = block.language in TESTED and is_in(code_of(TESTED[block.language]), block)
+                suite = suite_of(block)
+                passed = suite is not None and is_in(code_of(suite), block)
                 passed = passed or (block.language in COMMANDS and reader.types(block))
                 failed += not passed
                 seconds = time.monotonic() - started
@@ -308,7 +317,7 @@ def untested(language: str, every: list[Block]) -> list[Block]:
     """Returns the blocks of a language, and of those with the same tests, that the tests did not run."""
     suite = TESTED[language]
     code = suite.code()
-    own = [block for block in every if block.language in suite.languages and block.language not in COMMANDS]
+    own = [block for block in every if suite_of(block) is suite and block.language not in COMMANDS]
     return [block for block in own if not is_in(code, block)]
 
 

@@ -15,14 +15,15 @@ import { eventually, REFUSING, scenario, type TestContext, unix } from './suppor
 // The functions of the user that the recipes call.
 const OWN_CODE = `const charge = async (order, token) => ({ order: Number(order), fenced: token > 0n })
 const sendReminders = async (token) => console.log('reminders', token > 0n)
+const writeReport = (token) => console.log('report', token > 0n)
 `
 
-/** Starts a recipe, passes its address to `test`, and ends it by SIGTERM. Returns its exit code, or the signal that ended it. */
-async function serve(file: string, { hosts }: TestContext, test: (address: string) => Promise<void>) {
+/** Starts a recipe, passes its address and output to `test`, and ends it by SIGTERM. Returns its exit code, or the signal. */
+async function serve(file: string, { hosts }: TestContext, test: (address: string, output: string) => Promise<void>) {
   const { child, ended, output } = run(file, hosts)
   const port = () => /(?:port |:)(\d+)$/m.exec(output())?.[1]
   await eventually(() => port() !== undefined || child.exitCode !== null, 'it listens')
-  await test(`http://127.0.0.1:${port()}`)
+  await test(`http://127.0.0.1:${port()}`, output())
   child.kill('SIGTERM')
   const { code, signal } = await ended
   return code ?? signal
@@ -67,17 +68,31 @@ unix(scenario)('Fastify leads', async (context) => {
   assert.deepEqual(await context.children('/services/reminders'), [])
 })
 
-unix(scenario)('NestJS injects the client', async (context) => {
+unix(scenario)('NestJS pays under a lock, and one of two replicas writes the report', async (context) => {
   const recipe = find(blocks('frameworks', 'ts'), 'nestjs')
-  const source = write('recipe-nestjs.mts', `declare const charge: (order: number, token: bigint) => object\n${recipe}`)
+  const own = 'declare const charge: (order: number, token: bigint) => object, writeReport: (token: bigint) => void\n'
+  const source = write('recipe-nestjs.mts', own + recipe)
   const compiler = new URL('../node_modules/.bin/tsc', import.meta.url).pathname
   const options = ['--ignoreConfig', '--strict', '--skipLibCheck', '--experimentalDecorators', '--module', 'nodenext']
   execFileSync(compiler, [...options, '--types', 'node', source], { stdio: 'inherit' })
-  const file = write('recipe-nestjs.mjs', OWN_CODE + readFileSync(source.replace('.mts', '.mjs'), 'utf8'))
-  const end = await serve(file, context, async (address) => {
-    assert.deepEqual(await (await pay(address)).json(), { order: 7, fenced: true })
-  })
-  assert.equal(end, 'SIGTERM') // NestJS sends it to itself again after the shutdown
+  // Moves the nightly job, so that its time does not come during the test, and fires it by hand.
+  const hour = (new Date().getUTCHours() + 12) % 24
+  const compiled = readFileSync(source.replace('.mts', '.mjs'), 'utf8').replaceAll("'0 3 * * *'", `'0 ${hour} * * *'`)
+  const fire = `const [cron] = app.get((await import('@nestjs/schedule')).SchedulerRegistry).getCronJobs().values()
+cron.waitForCompletion = true
+await cron.fireOnTick()
+console.log('next', cron.nextDate().toMillis())
+`
+  const file = write('recipe-nestjs.mjs', OWN_CODE + compiled.replace('await app.listen', `${fire}$&`))
+  const job = (await context.client()).once('/jobs/report')
+  for (const isFirst of [true, false]) {
+    const end = await serve(file, context, async (address, output) => {
+      assert.deepEqual(await (await pay(address)).json(), { order: 7, fenced: true })
+      assert.equal(output.includes('report true'), isFirst)
+      assert.ok(output.includes(`next ${(await job.status()).nextDue?.getTime()}\n`), output)
+    })
+    assert.equal(end, 'SIGTERM') // NestJS sends it to itself again after the shutdown
+  }
   assert.deepEqual(await context.children('/locks/orders/7'), [])
 })
 
@@ -90,21 +105,23 @@ const lead = ({ signal }) => new Promise((resolve) => {
   process.emit('leads', version)
 })
 `
-  return pathToFileURL(write('recipe-next.mjs', own + find(blocks('frameworks'), 'getClient'))).href
+  return pathToFileURL(write('recipe-next.mjs', own + find(blocks('frameworks'), 'NEXT_PHASE'))).href
 }
 
 scenario('a module that is reloaded keeps one session, and its newest version leads', async ({ hosts }) => {
   const server = `
     import { once } from 'node:events'
-    const clients = new Set()
+    import { sharedClient } from 'zkcoord'
+    const client = await sharedClient(process.env.ZKCOORD_HOSTS)
     for (const version of [1, 2, 3]) {
       const leads = once(process, 'leads')
-      const { getClient } = await import('${reloadable()}?' + version)
-      clients.add(await getClient())
-      console.log(...(await leads), clients.size)
+      await import('${reloadable()}?' + version)
+      const [leading] = await leads
+      const [leader] = await client.mutex('/services/reminders').inspect()
+      console.log(leading, leader.sessionId === client.sessionId)
     }
     for (const loop of globalThis.zkcoordLoops) loop.leave() // it exits only if no earlier loop is left`
-  assert.deepEqual(await run(write('next-dev.mjs', server), hosts).ended, prints('?1 1\n?2 1\n?3 1\n'))
+  assert.deepEqual(await run(write('next-dev.mjs', server), hosts).ended, prints('?1 true\n?2 true\n?3 true\n'))
 })
 
 scenario('a build neither leads nor serves a job, and needs no servers', async ({ hosts }) => {

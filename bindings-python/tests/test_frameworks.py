@@ -8,8 +8,7 @@ import shutil
 import subprocess
 import sys
 import threading
-from collections.abc import Callable
-from concurrent.futures import ThreadPoolExecutor
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
@@ -20,7 +19,7 @@ from unittest.mock import AsyncMock, Mock
 import pytest
 from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from documents import ROOT, blocks, noted
-from zkcoord import Client, connect
+from zkcoord import Client, connect, shared_client
 
 # The folder of the programs that the recipes start.
 PROGRAMS = "/usr/local/bin/"
@@ -50,7 +49,7 @@ def written() -> list[object]:
 @pytest.fixture
 def load(
     sandbox: Sandbox, monkeypatch: pytest.MonkeyPatch, written: list[object]
-) -> Callable[..., dict[str, Any]]:
+) -> Iterator[Callable[..., dict[str, Any]]]:
     """Runs a Python recipe like a module, and returns its names. Its own code appends to ``written``."""
     monkeypatch.setenv("ZKCOORD_HOSTS", sandbox.hosts)
     monkeypatch.setenv("CELERY_BROKER_URL", "memory://")
@@ -66,7 +65,8 @@ def load(
         exec(recipe("python", mark).replace("check(timeout=0.5)", "check(timeout=30)"), names)
         return names
 
-    return load
+    yield load
+    shared_client(sandbox.hosts).close()
 
 
 @pytest.fixture
@@ -145,7 +145,6 @@ def test_celery_runs_a_task_once_though_every_host_has_a_beat(
     for _host in range(2):
         beat = Scheduler(names["app"])
         assert beat.apply_async(beat.schedule["report"]).successful()
-    names["client"]().close()
     assert written == ["report"]
     assert_is_due_tonight(client)
 
@@ -160,8 +159,7 @@ def test_celery_closes_the_client_of_a_child(load: Callable[[str], dict[str, Any
 def test_celery_retries_a_failed_run(load: Callable[[str], dict[str, Any]]) -> None:
     names = load("celery")
     names["write_report"] = Mock(side_effect=[OSError, None])
-    with closing(names["client"]()):
-        assert names["report"].apply().successful()
+    assert names["report"].apply().successful()
     assert names["write_report"].call_count == 2
 
 
@@ -276,26 +274,6 @@ def test_fastapi_leads_and_locks(
     assert client.election("/services/reminders").leader() is None
 
 
-def test_fastapi_queues_requests_at_a_dependency(
-    sandbox: Sandbox, load: Callable[[str], dict[str, Any]]
-) -> None:
-    from fastapi.testclient import TestClient
-
-    fences: list[int] = []
-
-    def add_deposit(account: int, fence: int) -> None:
-        sandbox.await_children(f"/locks/accounts/{account}", 3 - len(fences))
-        fences.append(fence)
-
-    app, names = load("/services/reminders")["app"], load("lock_account")
-    names["add_deposit"] = add_deposit
-    app.include_router(names["router"])
-    with TestClient(app) as http, ThreadPoolExecutor(3) as pool:
-        responses = list(pool.map(http.post, ["/accounts/7/deposits"] * 3))
-    assert [each.status_code for each in responses] == [200] * 3
-    assert len(set(fences)) == 3
-
-
 def test_fastapi_leads_again_after_an_error(
     load: Callable[[str], dict[str, Any]], caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -369,7 +347,7 @@ def test_fastapi_starts_and_serves_during_an_outage(
     proxied.proxy.refuse()
     names: dict[str, Any] = {}
     exec(recipe("python", "add_middleware(limit)"), names)
-    with TestClient(names["app"]) as http:
+    with closing(shared_client(proxied.hosts)), TestClient(names["app"]) as http:
         response = http.get("/")
         assert (response.json(), response.headers.get("RateLimit-Limit")) == ("hello", None)
         proxied.proxy.refuse(False)
@@ -387,7 +365,6 @@ def test_django_limits_an_address(load: Callable[..., dict[str, Any]], peer: str
     assert_limited(
         lambda headers: middleware(RequestFactory().get("/", headers=headers, REMOTE_ADDR=peer)), is_proxy
     )
-    names["client"]().close()
 
 
 @pytest.mark.usefixtures("django")
@@ -482,4 +459,3 @@ def test_django_limits_every_kind_of_view(
     with test.override_settings(ROOT_URLCONF="shop", MIDDLEWARE=["shop.limit"], LOGGING_CONFIG=None):
         setup()
         assert_fits_an_application(test.Client(raise_request_exception=False).get)
-    site.client().close()

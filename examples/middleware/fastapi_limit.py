@@ -2,8 +2,6 @@
 
 import os
 import re
-from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from ipaddress import IPv6Address, IPv6Network
 
 from fastapi import FastAPI, Request
@@ -18,13 +16,9 @@ PROXIES = {"", "127.0.0.1", "::1"}
 WITH_PORT = re.compile(r"^(?:([\d.]+)|\[(.+)\])(?::\d+)?$")
 
 
-@asynccontextmanager
-async def lifespan(app: FastAPI) -> AsyncIterator[None]:
-    """Connects without waiting, so that the app can start during an outage."""
-    async with aio.connect(
-        os.environ.get("ZKCOORD_HOSTS", "localhost:2181"), wait=False
-    ) as app.state.zkcoord:
-        yield
+def client() -> aio.Client:
+    """Returns the client of this worker process."""
+    return aio.shared_client(os.environ.get("ZKCOORD_HOSTS", "localhost:2181"))
 
 
 def caller(address: str) -> str:
@@ -43,8 +37,7 @@ async def check(request: HTTPConnection) -> Decision:
     if address in PROXIES:
         address = ",".join(request.headers.getlist("X-Forwarded-For")).split(",")[-1].strip()
     path = key_path("/limits/api", f"ip-{caller(address)}")
-    client: aio.Client = request.app.state.zkcoord
-    return await client.rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
+    return await client().rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
 
 
 def limit(app: ASGIApp) -> ASGIApp:
@@ -75,7 +68,7 @@ def limit(app: ASGIApp) -> ASGIApp:
     return middleware
 
 
-app = FastAPI(lifespan=lifespan)
+app = FastAPI()
 app.add_middleware(limit)  # add CORSMiddleware after this, so that browsers can read a 429
 
 

@@ -23,7 +23,9 @@ def free_port() -> int:
 
 
 @contextmanager
-def running(command: list[Any], is_ready: Callable[[], bool], **options: Any) -> Iterator[None]:
+def running(
+    command: list[Any], is_ready: Callable[[], bool], **options: Any
+) -> Iterator[subprocess.Popen[bytes]]:
     """Starts a server, waits until it is ready, and ends it with its workers after the block."""
     with subprocess.Popen(command, process_group=0, stdin=subprocess.DEVNULL, **options) as process:
         try:
@@ -32,7 +34,7 @@ def running(command: list[Any], is_ready: Callable[[], bool], **options: Any) ->
                 assert process.poll() is None, f"{command} has exited"
                 assert time.monotonic() < deadline, f"{command} is not ready"
                 time.sleep(0.1)
-            yield
+            yield process
         finally:
             process.terminate()
             with suppress(subprocess.TimeoutExpired):
