@@ -78,7 +78,8 @@ unix(scenario)('NestJS pays under a lock, and one of two replicas writes the rep
   // Moves the nightly job, so that its time does not come during the test, and fires it by hand.
   const hour = (new Date().getUTCHours() + 12) % 24
   const compiled = readFileSync(source.replace('.mts', '.mjs'), 'utf8').replaceAll("'0 3 * * *'", `'0 ${hour} * * *'`)
-  const fire = `const [cron] = app.get((await import('@nestjs/schedule')).SchedulerRegistry).getCronJobs().values()
+  const fire = `await app.init()
+const [cron] = app.get((await import('@nestjs/schedule')).SchedulerRegistry).getCronJobs().values()
 cron.waitForCompletion = true
 await cron.fireOnTick()
 console.log('next', cron.nextDate().toMillis())

@@ -77,6 +77,7 @@ class Recipe:
     # The body of a whole response, for a stream.
     body: bytes | None = None
     has_database: bool = True
+    checks_guard: bool = False
 
 
 PAYMENT = {"request": "POST /orders/{}/payment", "lock": "/locks/orders/{}"}
@@ -88,10 +89,12 @@ fastapi = block("frameworks", "lifespan")
 express = block("frameworks", "'express'")
 
 RECIPES = {
-    "django_transaction": Recipe(DJANGO, django),
-    "django_async_transaction": Recipe(ASYNC_DJANGO, django + block("transactions", "sync_to_async")),
-    "fastapi_transaction": Recipe(FASTAPI, block("transactions", "fastapi")),
-    "express_transaction": Recipe(JAVASCRIPT, block("transactions", "express")),
+    "django_transaction": Recipe(DJANGO, django, checks_guard=True),
+    "django_async_transaction": Recipe(
+        ASYNC_DJANGO, django + block("transactions", "sync_to_async"), checks_guard=True
+    ),
+    "fastapi_transaction": Recipe(FASTAPI, block("transactions", "fastapi"), checks_guard=True),
+    "express_transaction": Recipe(JAVASCRIPT, block("transactions", "express"), checks_guard=True),
     "fastapi_payment": Recipe(FASTAPI, fastapi, **PAYMENT),
     "express_payment": Recipe(JAVASCRIPT, express, **PAYMENT),
     "nestjs_payment": Recipe(TYPESCRIPT, block("frameworks", "@nestjs"), **PAYMENT),

@@ -23,7 +23,7 @@ def zookeeper_restarts(each: Each, zookeeper: ZooKeeper) -> None:
     each(Trial.begin)
     zookeeper.kill(0)
     time.sleep(OUTAGE)
-    each(Trial.resume, Trial.call_during_the_outage)
+    each(Trial.resume, Trial.expect_rollback, Trial.call_during_the_outage)
     zookeeper.start_node(0)
     zookeeper.wait_ready()
 

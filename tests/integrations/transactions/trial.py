@@ -83,6 +83,7 @@ class Trial:
             try:
                 response = connection.getresponse()
                 status, body = response.status, response.read()
+                assert status != 429 or response.getheader("Retry-After"), "a refusal has no Retry-After"
             except (ConnectionError, HTTPException):
                 status, body = None, b""
             except TimeoutError:
@@ -100,7 +101,8 @@ class Trial:
     def begin(self) -> None:
         """Sends a request, and stops it at the moment."""
         if self.moment == "queue":
-            assert (mutex := self.mutex)
+            mutex = self.mutex
+            assert mutex
             self.obstacle.enter_context(mutex.acquire(timeout=PATIENCE))
             self.open.append(self.service.send())
             wait_until(lambda: len(mutex.inspect()) == 2, "the request waits for the lock")
@@ -123,6 +125,10 @@ class Trial:
         for connection in self.open:
             connection.close()
         self.service.running.close()
+
+    def expect_rollback(self) -> None:
+        if self.service.recipe.checks_guard and self.moment == "statement":
+            assert self.answers == [503], f"a lock lost before the commit is answered with {self.answers}"
 
     def call_during_the_outage(self) -> None:
         status = self.answer(self.service.send())
