@@ -7,6 +7,7 @@ from collections.abc import Callable, Sequence
 from datetime import timedelta
 from typing import Self
 
+from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord._operations.block_exit import exiting_block
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.connect import connect_operation
@@ -43,6 +44,7 @@ from zkcoord.value import Value
 from zkcoord.window_counter import WindowCounter
 
 
+@takes_secrets
 def connect(
     hosts: str,
     *,
@@ -314,7 +316,7 @@ class Client(
 
     def __exit__(self, kind: object, *_: object) -> None:
         with exiting_block(kind):
-            if self._outlives_block():
+            if self._is_shared and not self._closed:
                 # A child of multiprocessing or Celery may end without exit handlers.
                 self._native.flush_counters().wait()
             else:

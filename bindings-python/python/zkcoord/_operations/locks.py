@@ -15,7 +15,7 @@ from zkcoord.literals import Scheme
 _Mutex = TypeVar("_Mutex")
 _ReentrantMutex = TypeVar("_ReentrantMutex")
 _RwLock = TypeVar("_RwLock")
-_Semaphore = TypeVar("_Semaphore")
+_Semaphore = TypeVar("_Semaphore", bound="SemaphoreOperations")
 _MultiMutex = TypeVar("_MultiMutex")
 
 _SIDES = ("read", "write")
@@ -144,12 +144,11 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
             with client.semaphore("/limits/downloads", permits=10).acquire(timeout=5):
                 download()
         """
-        native = self._native.semaphore(
-            _arguments.text("path", path),
-            _arguments.count("semaphore.permits", permits),
-            _arguments.labels(identity, name),
-        )
-        return self._semaphore_class(native, self, f"{path} permits={permits}", ("semaphore", name, path))
+        checked, capacity = _arguments.text("path", path), _arguments.count("semaphore.permits", permits)
+        native = self._native.semaphore(checked, capacity, _arguments.labels(identity, name))
+        made = self._semaphore_class(native, self, f"{path} permits={permits}", ("semaphore", name, path))
+        made._capacity = capacity
+        return made
 
     def multi_mutex(
         self,
@@ -193,6 +192,8 @@ class MutexOperations(RecipeWithStats[_zkcoord.Mutex | _zkcoord.ReentrantMutex])
 
 class SemaphoreOperations(RecipeWithStats[_zkcoord.Semaphore]):
     """The operations of a semaphore, except for acquiring permits."""
+
+    _capacity: int
 
     def _inspect(self, timeout: float | timedelta | None) -> _zkcoord.Op[Queue]:
         return self._native.inspect(_arguments.timeout(timeout)).then(_queue)
