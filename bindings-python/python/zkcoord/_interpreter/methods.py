@@ -24,10 +24,10 @@ def coroutine_function(fn: _Function) -> _Function:
 
 def adopt_methods(cls: type) -> None:
     """Gives a public class copies of the methods of its private bases, so that errors name it."""
-    for name in dir(cls):
-        definer = next(each for each in cls.__mro__ if name in vars(each))
+    definers = {name: each for each in reversed(cls.__mro__) for name in vars(each) if name[0] != "_"}
+    for name, definer in definers.items():
         method = vars(definer)[name]
-        if name[0] != "_" and "._" in definer.__module__ and isinstance(method, FunctionType):
+        if "._" in definer.__module__ and isinstance(method, FunctionType):
             copy = FunctionType(
                 method.__code__, method.__globals__, name, method.__defaults__, method.__closure__
             )

@@ -7,38 +7,37 @@ Each command has its own module here. They share ``options.py`` (arguments, and 
 
 from __future__ import annotations
 
+import gc
 import sys
 from collections.abc import Sequence
+from importlib import import_module
 
-from zkcoord.cli import (
-    completions,
-    console,
-    counter,
-    dev,
-    doctor,
-    elect,
-    exit_codes,
-    inspect,
-    keyboard,
-    limit,
-    lock,
-    ls,
-    manual,
-    members,
-    metrics,
-    once,
-    options,
-    revoke,
-    streams,
-    sweep,
-    value,
-)
+from zkcoord.cli import console, exit_codes, keyboard, options, streams
 from zkcoord.cli.interruption import Interrupted, interruptible
 from zkcoord.cli.program import CannotRun
 from zkcoord.errors import ZkcoordError
 
 # Windows has no name for it.
 _SIGPIPE = 13
+# The commands that need no other. Each has the name of its module.
+_STANDALONE = frozenset(
+    {
+        "counter",
+        "dev",
+        "doctor",
+        "elect",
+        "inspect",
+        "limit",
+        "lock",
+        "ls",
+        "members",
+        "metrics",
+        "once",
+        "revoke",
+        "sweep",
+        "value",
+    }
+)
 _DESCRIPTION = "Locks and counters over ZooKeeper, from the command line."
 _EPILOG = """\
 examples:
@@ -68,32 +67,30 @@ For the full list, see docs/cli.md.
 def main(arguments: Sequence[str] | None = None) -> int:
     """Runs one command, by default that of this process's arguments, and returns the exit code."""
     streams.repair()
-    # A program that passes arguments has more to do, so its process must survive Ctrl-C.
-    return keyboard.run(lambda: _run(sys.argv[1:])) if arguments is None else _run(arguments)
+    words = sys.argv[1:] if arguments is None else arguments
+    parser = _parser(words)
+    if arguments is not None:
+        # A program that passes arguments has more to do, so its process must survive Ctrl-C.
+        return _run(parser, words)
+    # The imported modules stay until the process ends, so the collector need not scan them, not even at the exit.
+    gc.freeze()
+    return keyboard.run(lambda: _run(parser, words))
 
 
-def _run(arguments: Sequence[str]) -> int:
+def _parser(arguments: Sequence[str]) -> options.Parser:
+    """Returns the parser. If the arguments name a command, it has no other, because loading them all is slow."""
     parser = options.parser(_DESCRIPTION, _EPILOG)
     commands = parser.add_subparsers(title="commands", metavar="COMMAND")
-    for command in (
-        lock,
-        once,
-        elect,
-        ls,
-        inspect,
-        revoke,
-        members,
-        counter,
-        limit,
-        value,
-        sweep,
-        metrics,
-        doctor,
-        dev,
-    ):
-        command.add_to(commands)
-    completions.add_to(commands, parser)
-    manual.add_to(commands, parser)
+    if (name := options.command_name(arguments)) in _STANDALONE:
+        import_module(f"zkcoord.cli.{name}").add_to(commands)
+    else:
+        from zkcoord.cli import all_commands
+
+        all_commands.add_to(commands, parser)
+    return parser
+
+
+def _run(parser: options.Parser, arguments: Sequence[str]) -> int:
     out = console.Console(json=options.wants_json(arguments))
     try:
         parsed = options.parse(parser, arguments)

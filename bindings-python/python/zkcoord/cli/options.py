@@ -201,6 +201,17 @@ def wants_json(arguments: Sequence[str]) -> bool:
     return "--json" in takewhile(lambda word: word != "--", arguments)
 
 
+def command_name(arguments: Sequence[str]) -> str | None:
+    """Returns the first word that is not a shared option or its value. ``None`` if such an option is invalid."""
+    words = list(takewhile(lambda word: word != "--", arguments))
+    if words and words[0].startswith("-"):
+        try:
+            _, words = _common().parse_known_args(words)
+        except UsageError:
+            return None
+    return words[0] if words else None
+
+
 def parse(parser: Parser, arguments: Sequence[str]) -> argparse.Namespace:
     """Parses the arguments. Those after ``--`` become the list ``command``, which is ``None`` without ``--``."""
     words = list(arguments)

@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 import ctypes
+import glob
 import os
 import signal
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from pathlib import Path
 
 JOB_CONTROL_STOPS: tuple[int, ...] = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
@@ -102,10 +102,11 @@ def _adopt_orphans() -> None:
 
 def _members(group: int) -> Iterator[tuple[str, bool]]:
     """Yields the processes of a group that ``/proc`` shows, and for each whether it can still run."""
-    for process in Path("/proc").glob("[0-9]*"):
-        with suppress(OSError):  # it has been collected
+    # Without pathlib, which is slow to import.
+    for process in glob.glob("[0-9]*", root_dir="/proc"):
+        with suppress(OSError), open(f"/proc/{process}/stat", "rb") as stat:  # it may have been collected
             # The fields from the third on, see proc_pid_stat(5). The second is a name, which may contain anything.
-            fields = (process / "stat").read_bytes().rpartition(b")")[2].split()
+            fields = stat.read().rpartition(b")")[2].split()
             if fields and int(fields[2]) == group:
                 # A process whose first thread has ended is shown as a zombie while its other threads work.
-                yield process.name, fields[0] != b"Z" or int(fields[17]) > 1
+                yield process, fields[0] != b"Z" or int(fields[17]) > 1

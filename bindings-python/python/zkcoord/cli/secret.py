@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import codecs
 import os
-from pathlib import Path
 
 from zkcoord.errors import InvalidArgument
 
@@ -19,6 +18,8 @@ def read(option: str, given: str) -> bytes:
     """
     if not given.startswith("@"):
         return _only_line(f"{option}: the value", os.fsencode(given))
+    from pathlib import Path  # slow to import, and most commands never get here
+
     path = Path(given[1:].rstrip("\r\n"))
     try:
         with path.open("rb") as file:
