@@ -212,4 +212,7 @@ def function(name: str, value: _Function) -> _Function:
 
 def labels(identity: str | None, name: str | None) -> _zkcoord._Labels:
     """Checks the identity and the name of a lock."""
-    return {"identity": optional(text, "identity", identity), "name": optional(text, "name", name)}
+    return {
+        "identity": None if identity is None else text("identity", identity),
+        "name": None if name is None else text("name", name),
+    }

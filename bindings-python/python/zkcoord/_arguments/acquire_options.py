@@ -25,8 +25,8 @@ def checked(
 ) -> _zkcoord._AcquireOptions:
     """Returns the options as the native module takes them."""
     return {
-        "max_hold": _arguments.optional(_arguments.seconds, "max_hold", max_hold),
-        "max_waiters": _arguments.optional(_arguments.count, "max_waiters", max_waiters),
+        "max_hold": None if max_hold is None else _arguments.seconds("max_hold", max_hold),
+        "max_waiters": None if max_waiters is None else _arguments.count("max_waiters", max_waiters),
         "on_queued": None if on_queued is None else functions.callback("on_queued", on_queued),
         "position": None,
     }

@@ -94,17 +94,16 @@ class ObjectAdvice:
             raise AttributeError(message, name=name, obj=self)
 
         def __new__(cls, *made_from: object, **_: object) -> object:
-            if not made_from or isinstance(made_from[0], str) or _is_client(made_from[0]):
+            first = made_from[0] if made_from else ""
+            if isinstance(first, str) or (
+                isinstance(first, ObjectAdvice) and type(first).__name__ == "Client"
+            ):
                 maker = re.search("Made by ``(.+?)``", cls.__doc__ or "")
                 message = f"{cls.__name__} is not to be called: use {maker[1] if maker else 'a client'}"
                 if advice := _FOR_KAZOO_RECIPES.get(cls.__name__):
                     message += f"; to replace kazoo's {cls.__name__}, use client.{advice}"
                 raise TypeError(message)
             return super().__new__(cls)
-
-
-def _is_client(thing: object) -> bool:
-    return isinstance(thing, ObjectAdvice) and type(thing).__name__ == "Client"
 
 
 class LockAdvice:
@@ -150,12 +149,14 @@ def _explaining(acquire: Callable[..., Any]) -> Callable[..., Any]:
 
     @functools.wraps(acquire)
     def call(self: object, *arguments: object, **keywords: object) -> object:
-        check(arguments, keywords)
+        if arguments or "blocking" in keywords:
+            check(arguments, keywords)
         return acquire(self, *arguments, **keywords)
 
     @functools.wraps(acquire)
     async def call_async(self: object, *arguments: object, **keywords: object) -> object:
-        check(arguments, keywords)
+        if arguments or "blocking" in keywords:
+            check(arguments, keywords)
         return await acquire(self, *arguments, **keywords)
 
     return call_async if inspect.iscoroutinefunction(acquire) else call

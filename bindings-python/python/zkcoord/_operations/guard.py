@@ -150,9 +150,9 @@ class GuardOperations(PublicObject):
         self._start(self._native.start_function, can_stop)
         return self
 
-    def _start_block(self, entered_by: int) -> None:
+    def _start_block(self, entered_by: int, runner: int | None = None) -> None:
         if self._scope is None:
-            self._start(self._native.start_block, entered_by)
+            self._start(self._native.start_block, entered_by, runner)
         else:
             self.check()
 
@@ -162,11 +162,13 @@ class GuardOperations(PublicObject):
         self._scope.enter()
         self._native.open_block(self._scope.owner, current_thread())
 
-    def _start(self, announce: Callable[[list[int], int, _T], None], argument: _T) -> None:
+    def _start(
+        self, announce: Callable[[list[int], int, _T], None], argument: _T, runner: int | None = None
+    ) -> None:
         self.check()
         callers, self._scope = enclosing_functions(), FunctionScope()
         try:
-            self._scope.enter()
+            self._scope.enter(runner)
             announce(callers, self._scope.owner, argument)
         except BaseException:
             # No block will release it.

@@ -83,9 +83,9 @@ class FunctionScope:
         self._runner = 0
         self._has_ended = False
 
-    def enter(self) -> None:
-        """Begins the scope in the current context."""
-        self._runner = _current_runner()
+    def enter(self, runner: int | None = None) -> None:
+        """Begins the scope in the current context. ``runner`` is the running task's number, if the caller knows it."""
+        self._runner = runner or _current_runner()
         _scopes.set((*[scope for scope in _scopes.get() if not scope._has_ended], self))
 
     def exit(self) -> None:

@@ -14,7 +14,7 @@ from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.aio._bridge import LossListener, in_loop, result_of
 from zkcoord.aio._owner import owner
 from zkcoord.aio.cancel_on_loss import CancelOnLoss
-from zkcoord.errors import AcquireTimeout, ForkedError
+from zkcoord.errors import AcquireTimeout, ForkedError, ZkcoordError
 
 
 class Guard(GuardOperations):
@@ -135,18 +135,22 @@ class Guard(GuardOperations):
                     listener.stop()
 
     def __del__(self) -> None:
-        if hasattr(self, "_loss_listeners"):  # otherwise __init__ was interrupted
+        if getattr(self, "_loss_listeners", None):  # missing if __init__ was interrupted
             self._stop_listening()
         self._finalize()
 
     async def __aenter__(self) -> Self:
-        self._start_block(owner())
+        task = owner()
+        self._start_block(task, runner=task)
         return self
 
     async def __aexit__(self, kind: object = None, *_: object) -> None:
-        # After a timeout, releasing continues in the background.
-        with exiting_block(kind, AcquireTimeout):
+        try:
             await self.release(timeout=EXIT_TIMEOUT)
+        except ZkcoordError:
+            # After a timeout, releasing continues in the background.
+            with exiting_block(kind, AcquireTimeout):
+                raise
 
 
 class Lost(LostOperations):
