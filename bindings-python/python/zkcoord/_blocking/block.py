@@ -38,4 +38,4 @@ class Block(ABC, Generic[_Resource]):
     @after_signals
     @own_exit
     def __exit__(self, own: Exit, *exception: object) -> None:  # noqa: PYI036 - callers do not pass `own`
-        self._entered.pop(own, threading.get_ident()).__exit__(*exception)
+        self._entered.leave(own, threading.get_ident()).__exit__(*exception)

@@ -12,7 +12,7 @@ import threading
 import weakref
 from collections.abc import Callable
 from types import MethodType
-from typing import Any, Concatenate, Generic, ParamSpec, TypeVar, cast
+from typing import Any, Concatenate, ParamSpec, TypeVar, cast
 
 _Resource = TypeVar("_Resource")
 _Owner = TypeVar("_Owner")
@@ -73,32 +73,31 @@ def loaded_exit(owner: object) -> Exit | None:
     return loaded if loaded and loaded.owner in (None, owner) else None
 
 
-class Entered(Generic[_Resource]):
-    """The resources that an object has entered."""
+class Entered(dict[object, list[_Resource]]):
+    """The resources that an object has entered.
 
-    def __init__(self) -> None:
-        # Of callers without a statement: a resource belongs to the thread or task that has called __enter__.
-        self._by_caller: dict[object, list[_Resource]] = {}
+    The items are those of callers without a statement, by the thread or task that has called ``__enter__``.
+    """
 
     def add(self, resource: _Resource, own: Exit | None, caller: object) -> None:
         """Keeps the resource until the block is left."""
         if own is None:
-            self._by_caller.setdefault(caller, []).append(resource)
+            self.setdefault(caller, []).append(resource)
         else:
             own.resource = resource
 
-    def pop(self, own: Exit, caller: object) -> _Resource:
+    def leave(self, own: Exit, caller: object) -> _Resource:
         """Returns what the block that is being left has entered, and removes it."""
         if own.resource is not None:
             resource, own.resource = own.resource, None
             return cast("_Resource", resource)
-        callers = list(self._by_caller)
+        callers = list(self)
         if caller not in callers and len(callers) == 1:
             (caller,) = callers
-        resources = self._by_caller.get(caller)
+        resources = self.get(caller)
         if not resources:
             raise RuntimeError("the caller is in no block; use acquire() to leave on another thread or task")
         resource = resources.pop()
         if not resources:
-            del self._by_caller[caller]
+            del self[caller]
         return resource

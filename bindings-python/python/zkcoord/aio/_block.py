@@ -37,4 +37,4 @@ class Block(ABC, Generic[_Resource]):
     @coroutine_function
     @own_exit
     async def __aexit__(self, own: Exit, *exception: object) -> None:  # noqa: PYI036 - callers do not pass `own`
-        await self._entered.pop(own, current_task()).__aexit__(*exception)
+        await self._entered.leave(own, current_task()).__aexit__(*exception)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
-from typing import Any, ParamSpec, TypeVar, Unpack, cast, overload
+from typing import Any, ParamSpec, TypeAlias, TypeVar, Unpack, cast, overload
 
 from zkcoord import _zkcoord
 from zkcoord._arguments import lock_finder
@@ -19,6 +19,7 @@ from zkcoord.aio.guard import Guard
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
+_Begin: TypeAlias = "Callable[[_zkcoord._AcquireOptions], _zkcoord.Op[_zkcoord.Guard]]"
 
 
 class Lock(LockAdvice, Block[Guard]):
@@ -57,14 +58,11 @@ class Lock(LockAdvice, Block[Guard]):
     def _acquire_for_block(self) -> Awaiting[Guard]:
         return self.acquire()
 
-    def _acquire(
-        self,
-        options: _zkcoord._AcquireOptions,
-        begin: Callable[[_zkcoord._AcquireOptions], _zkcoord.Op[_zkcoord.Guard]],
-    ) -> Awaiting[Guard]:
+    def _acquire(self, options: _zkcoord._AcquireOptions, begin: _Begin) -> Awaiting[Guard]:
         """Returns a coroutine in which the awaiting task calls ``begin``, because that task becomes the owner."""
 
-        async def acquire() -> Guard:
+        # It takes arguments, because a closure would keep four more objects alive while the call waits.
+        async def acquire(self: Lock, options: _zkcoord._AcquireOptions, begin: _Begin) -> Guard:
             if (on_queued := options["on_queued"]) is not None:
                 options["on_queued"] = in_loop(on_queued)
             start_span = cast("Traced", self._client)._start_span
@@ -75,7 +73,7 @@ class Lock(LockAdvice, Block[Guard]):
                 span.set_result(native)
             return Guard(native, self._client)
 
-        return Awaiting(acquire())
+        return Awaiting(acquire(self, options, begin))
 
     async def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None]) -> Guard | None:
         start_span = cast("Traced", self._client)._start_span

@@ -7,7 +7,6 @@ from collections.abc import Callable
 from datetime import timedelta
 from typing import Self
 
-from zkcoord import _zkcoord
 from zkcoord._arguments import functions
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.guard import GuardOperations, LostOperations
@@ -25,9 +24,7 @@ class Guard(GuardOperations):
     releases its lock in the background, with a :class:`RuntimeWarning`.
     """
 
-    def __init__(self, native: _zkcoord.Guard, client: object) -> None:
-        super().__init__(native, client)
-        self._loss_listeners: list[LossListener] = []
+    _loss_listeners: tuple[LossListener, ...] = ()
 
     @property
     def lost(self) -> Lost:
@@ -78,7 +75,7 @@ class Guard(GuardOperations):
         call = functions.callback("fn", fn)
         if not self._released or self._native.is_lost():
             listener = self._listeners.add(call)
-            self._loss_listeners.append(LossListener(self._native, listener))
+            self._loss_listeners += (LossListener(self._native, listener),)
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
         """Calls ``fn()`` once if another client asks for the lock. Otherwise as :meth:`on_lost`.
@@ -135,7 +132,7 @@ class Guard(GuardOperations):
                     listener.stop()
 
     def __del__(self) -> None:
-        if getattr(self, "_loss_listeners", None):  # missing if __init__ was interrupted
+        if self._loss_listeners:
             self._stop_listening()
         self._finalize()
 
