@@ -82,6 +82,7 @@ export class Guard {
     this.node = native.node
     Object.defineProperty(this, 'signal', Guard.#signal)
     this.#hold = { node: this.node, loss: '', listeners: undefined, listener: 0, handler: undefined }
+    // Listen at once, even if the program only polls the guard: the core watches a node with a listener much earlier.
     this.#hold.listener = listen(toListeners(this.#hold))
     unwrap(native.onLost(this.#hold.listener))
     forgotten.register(this, this.#hold, this)
