@@ -1,5 +1,6 @@
 import asyncio
 import gc
+from contextlib import nullcontext
 from typing import Any
 
 import pytest
@@ -157,6 +158,20 @@ async def test_leaving_a_block_does_not_wait_for_a_dead_server(proxied: Proxied)
                 left = loop.time()
                 guard.check()
         assert loop.time() - left < SHORT_SESSION_TIMEOUT
+
+
+@pytest.mark.parametrize("fails", [False, True])
+async def test_a_block_hides_the_timeout_of_its_release(
+    proxied: Proxied, monkeypatch: pytest.MonkeyPatch, fails: bool
+) -> None:
+    monkeypatch.setattr("zkcoord.aio.guard.EXIT_TIMEOUT", 0.05)
+    async with aio.connect(proxied.hosts, session_timeout=SESSION_TIMEOUT) as client:
+        with pytest.raises(KeyError) if fails else nullcontext():
+            async with client.mutex("/lock"):
+                proxied.proxy.refuse()
+                if fails:
+                    raise KeyError
+        proxied.proxy.refuse(False)
 
 
 async def test_a_holder_writes_and_a_former_holder_does_not(sandbox: Sandbox, client: aio.Client) -> None:
