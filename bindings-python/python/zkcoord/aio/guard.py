@@ -7,14 +7,13 @@ from collections.abc import Callable
 from datetime import timedelta
 from typing import Self
 
-from zkcoord import _zkcoord
 from zkcoord._arguments import functions
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.aio._bridge import LossListener, in_loop, result_of
 from zkcoord.aio._owner import owner
 from zkcoord.aio.cancel_on_loss import CancelOnLoss
-from zkcoord.errors import AcquireTimeout, ForkedError
+from zkcoord.errors import AcquireTimeout, ForkedError, ZkcoordError
 
 
 class Guard(GuardOperations):
@@ -25,9 +24,7 @@ class Guard(GuardOperations):
     releases its lock in the background, with a :class:`RuntimeWarning`.
     """
 
-    def __init__(self, native: _zkcoord.Guard, client: object) -> None:
-        super().__init__(native, client)
-        self._loss_listeners: list[LossListener] = []
+    _loss_listeners: tuple[LossListener, ...] = ()
 
     @property
     def lost(self) -> Lost:
@@ -78,7 +75,7 @@ class Guard(GuardOperations):
         call = functions.callback("fn", fn)
         if not self._released or self._native.is_lost():
             listener = self._listeners.add(call)
-            self._loss_listeners.append(LossListener(self._native, listener))
+            self._loss_listeners += (LossListener(self._native, listener),)
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
         """Calls ``fn()`` once if another client asks for the lock. Otherwise as :meth:`on_lost`.
@@ -135,18 +132,22 @@ class Guard(GuardOperations):
                     listener.stop()
 
     def __del__(self) -> None:
-        if hasattr(self, "_loss_listeners"):  # otherwise __init__ was interrupted
+        if self._loss_listeners:
             self._stop_listening()
         self._finalize()
 
     async def __aenter__(self) -> Self:
-        self._start_block(owner())
+        task = owner()
+        self._start_block(task, runner=task)
         return self
 
     async def __aexit__(self, kind: object = None, *_: object) -> None:
-        # After a timeout, releasing continues in the background.
-        with exiting_block(kind, AcquireTimeout):
+        try:
             await self.release(timeout=EXIT_TIMEOUT)
+        except ZkcoordError:
+            # After a timeout, releasing continues in the background.
+            with exiting_block(kind, AcquireTimeout):
+                raise
 
 
 class Lost(LostOperations):
