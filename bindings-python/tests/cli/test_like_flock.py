@@ -29,6 +29,8 @@ PROGRAMS = {
     "takes": "await started; stty -echo < /dev/tty; : > taken; cat",
     "later": ': > started; await taken; exec "$@"',
     "finish": "echo > fifo",
+    "confirms": 'trap "sleep 2; say ready; read -r _; exit 130" INT; echo "<<working>>"; '
+    "while :; do sleep 0.02; done",
     "traps": 'trap "sleep ${2:-0}; exit $1" INT; echo "<<working>>"; while :; do sleep 0.02; done',
     # Waits until the command and its wrapper are both stopped.
     "stopped": 'for p in $(cat pids); do until grep -q "^State:.T" /proc/$p/status; do sleep 0.02; done; '
@@ -369,6 +371,12 @@ def test_a_command_runs_as_under_flock(
     assert under_flock == (row.flock or under_flock)
     assert messages(sandbox, tmp_path, wrapper, row) == (row.ours or under_flock)
     assert not any(found.holder for found in client.inspect_all("/", recursive=True))
+
+
+def test_a_confirmed_ctrl_c_ends_the_script(sandbox: Sandbox, tmp_path: Path) -> None:
+    # flock dies of the key at once, so the answer would go to the shell.
+    row = Row("confirmation", "sh -c '$W confirms; say next'", "", (*INTERRUPT, ANSWER))
+    assert messages(sandbox, tmp_path, "lock", row) == "working, ready, $?=130"
 
 
 @pytest.mark.parametrize("wrapper", OURS if FULL else ["lock"])

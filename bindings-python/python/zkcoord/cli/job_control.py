@@ -9,7 +9,8 @@ and the rest of a pipeline. Only one of the two groups can be in the terminal's 
    they swap, and the stopped processes continue.
 3. Any other stop applies to both groups. The command always stops first, because the lock lapses while we are stopped.
 4. If the command gets Ctrl-C in place of our group and ends because of it, ``keyboard.py`` relays it. A command that
-   reads more input afterwards has handled the key, as a shell does. A timer could not tell that from a slow cleanup.
+   reads more input afterwards has handled the key, unless it then exits with 130, as after "Really abort?". A shell's
+   130 is only that of its last command. A timer could not tell a shell from a slow cleanup.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ import socket
 import time
 from contextlib import suppress
 
-from zkcoord.cli import keyboard
+from zkcoord.cli import exit_codes, keyboard
 from zkcoord.cli.process_group import JOB_CONTROL_STOPS, ProcessGroup
 from zkcoord.cli.signal_monitor import FROM_PROCESS, SignalMonitor
 from zkcoord.cli.terminal import InputMark, Terminal
@@ -48,6 +49,7 @@ class JobControl:
         self._forwarded: set[int] = set()
         self._sent_by_processes: set[int] = set()
         self._pressed: dict[int, InputMark] = {}
+        self._is_shell = False
         # The stop signals that we and the monitor have received since the job last continued.
         self._own_stop: int | None = None
         self._reported_stop: int | None = None
@@ -123,7 +125,8 @@ class JobControl:
         """Performs step 4, takes the foreground back, and continues the processes that have stopped for lack of it."""
         self._read_reports(group)
         for key, since in self._pressed.items():
-            if group.code == -key or not since.was_read():
+            reports_key = group.code == exit_codes.of_signal(key) and not self._is_shell
+            if group.code == -key or reports_key or not since.was_read():
                 self.was_interrupted = True
                 keyboard.relay_at_exit(key)
         has_foreground = self._terminal.pass_foreground(group.id, self._own_group)
@@ -156,6 +159,8 @@ class JobControl:
                     os.killpg(self._own_group, key)
                 else:
                     self._pressed[key] = InputMark()
+                    # Interactive shells ignore Ctrl-Z.
+                    self._is_shell = self._is_shell or group.leader_ignores(signal.SIGTSTP)
 
 
 def _shares_group_with_parent() -> bool:

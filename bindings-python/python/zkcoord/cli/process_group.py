@@ -47,6 +47,13 @@ class ProcessGroup:
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(self.id, number)
 
+    def leader_ignores(self, number: int) -> bool:
+        """Returns whether the command ignores a signal. ``False`` if it has ended, or if there is no ``/proc``."""
+        with suppress(OSError), open(f"/proc/{self.id}/status", "rb") as status:
+            masks = (int(line.split()[1], 16) for line in status if line.startswith(b"SigIgn:"))
+            return bool(next(masks, 0) >> (number - 1) & 1)
+        return False
+
     def reap(self) -> None:
         """Collects the children that have ended, including the orphans that this process has adopted."""
         with suppress(ChildProcessError):
