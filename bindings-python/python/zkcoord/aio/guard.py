@@ -24,7 +24,7 @@ class Guard(GuardOperations):
     releases its lock in the background, with a :class:`RuntimeWarning`.
     """
 
-    _loss_listeners: tuple[LossListener, ...] = ()
+    _loss_listeners: list[LossListener] | None = None
 
     @property
     def lost(self) -> Lost:
@@ -75,7 +75,8 @@ class Guard(GuardOperations):
         call = functions.callback("fn", fn)
         if not self._released or self._native.is_lost():
             listener = self._listeners.add(call)
-            self._loss_listeners += (LossListener(self._native, listener),)
+            self._loss_listeners = self._loss_listeners or []
+            self._loss_listeners.append(LossListener(self._native, listener))
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
         """Calls ``fn()`` once if another client asks for the lock. Otherwise as :meth:`on_lost`.
