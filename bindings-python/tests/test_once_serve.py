@@ -68,7 +68,14 @@ def test_every_loop_logs_a_failure_once_as_an_error_with_its_exception(client, c
 
 
 @pytest.mark.parametrize(
-    "setup", ["", "logging.basicConfig()", "logging.basicConfig(level=logging.CRITICAL)"]
+    "setup",
+    [
+        "",
+        "logging.basicConfig()",
+        "logging.basicConfig(level=logging.CRITICAL)",
+        "logging.basicConfig(); logging.root.handlers[0].addFilter(logging.Filter('app'))",
+        "logging.basicConfig(); logging.root.handlers[0].format = lambda record: record.getMessage()",
+    ],
 )
 def test_stderr_shows_the_traceback_of_a_failed_job_once(sandbox, setup):
     program = f"""
@@ -81,6 +88,30 @@ def test_stderr_shows_the_traceback_of_a_failed_job_once(sandbox, setup):
         job.serve(write_report)
     """
     _, stderr = sandbox.run_python(program).communicate(timeout=TIMEOUT)
+    assert stderr.count("in write_report") == 1, stderr
+
+
+def test_a_log_handler_does_not_block_the_event_loop(sandbox):
+    program = """
+        import asyncio, logging, threading
+        from zkcoord import aio
+        has_ended = threading.Event()
+        class Slow(logging.Handler):
+            def emit(self, record):
+                print(has_ended.wait(5), repr(record.exc_info[1]))
+        logging.root.addHandler(Slow(logging.ERROR))
+        async def main():
+            async with aio.connect(hosts) as client:
+                job = client.once("/job", every=3600)
+                async def write_report(guard):
+                    job.leave()
+                    raise KeyError("customer")
+                await job.serve(write_report)
+            has_ended.set()
+        asyncio.run(main())
+    """
+    stdout, stderr = sandbox.run_python(program).communicate(timeout=TIMEOUT)
+    assert stdout == "True KeyError('customer')\n"
     assert stderr.count("in write_report") == 1, stderr
 
 

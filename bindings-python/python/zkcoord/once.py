@@ -83,14 +83,14 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             ZkcoordError: Otherwise as :meth:`begin`, but not because of an outage.
         """
         functions.function(fn)
-        handler = self._print_failure if on_error is None else functions.callback("on_error", on_error)
-        run = self._serving()
+        handler = None if on_error is None else functions.callback("on_error", on_error)
+        run = self._serving(has_handler=handler is not None)
         with run:
             while offer := run.native.next().wait():
                 if call := run.start(offer, Guard):
                     with call:
                         functions.finished(fn, fn(call.guard))
-                    if call.error is not None:
+                    if handler is not None and call.error is not None:
                         handler(call.error)
         run.result()
 

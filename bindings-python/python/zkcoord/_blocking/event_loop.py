@@ -38,13 +38,6 @@ class _Holder(NamedTuple):
 _holders: dict[_Key, list[_Holder]] = {}
 
 
-def running_loop() -> AbstractEventLoop | None:
-    """Returns the event loop that runs the caller."""
-    # asyncio is slow to import, and runs no loop unless the program has imported it.
-    get = getattr(sys.modules.get("asyncio"), "_get_running_loop", None)
-    return get() if get else None
-
-
 class LoopAcquire:
     """A blocking acquire on the thread of an event loop."""
 

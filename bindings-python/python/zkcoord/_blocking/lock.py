@@ -10,11 +10,12 @@ from zkcoord import _zkcoord
 from zkcoord._arguments import lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
 from zkcoord._blocking.block import Block
-from zkcoord._blocking.event_loop import LoopAcquire, running_loop
+from zkcoord._blocking.event_loop import LoopAcquire
 from zkcoord._blocking.locked import Locked
 from zkcoord._operations.advice import LockAdvice
 from zkcoord._operations.client import ClientOperations
 from zkcoord._runtime import cooperative
+from zkcoord._runtime.owner import running_loop
 from zkcoord._runtime.spans import Subject, Traced
 from zkcoord.guard import Guard
 

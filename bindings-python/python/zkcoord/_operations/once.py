@@ -17,7 +17,6 @@ from zkcoord._interpreter.success import is_shutdown, is_success
 from zkcoord._operations.base import PublicObject, Recipe, public_name
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._operations.run_loop import Run
-from zkcoord._runtime import log
 from zkcoord._runtime.owner import FunctionScope, enclosing_functions
 from zkcoord.job_status import JobStatus
 
@@ -126,15 +125,16 @@ class OnceOperations(Recipe[_zkcoord.Once]):
         self._native.leave()
 
     def _print_failure(self, error: Exception) -> None:
-        """The error handler of a job that is served without one. Prints the failure, unless the log has shown it."""
-        if log.shows_errors():
-            return
+        """Prints the failure of a job that is served without an error handler."""
         trace = "".join(traceback.format_exception(error))
         with suppress(OSError, ValueError):  # a closed stream must not end the loop
             print(f"zkcoord: the job {self._name} failed\n{trace}", end="", file=sys.stderr)
 
-    def _serving(self) -> Run[None]:
-        return Run(self._native.run_loop(enclosing_functions()), self._client, is_job=True)
+    def _serving(self, *, has_handler: bool) -> Run[None]:
+        native = self._native.run_loop(enclosing_functions())
+        return Run(
+            native, self._client, is_job=True, print_failure=None if has_handler else self._print_failure
+        )
 
     def _begin(
         self, timeout: float | timedelta | None, wait_for_schedule: bool

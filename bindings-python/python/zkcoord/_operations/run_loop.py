@@ -6,6 +6,7 @@ import sys
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from typing import Generic, Self, TypeVar
 
 from zkcoord import _zkcoord
@@ -22,7 +23,15 @@ _Guard = TypeVar("_Guard", bound=GuardOperations)
 class Run(Generic[_T]):
     """One call of ``run``. Its ``with`` block surrounds the loop, which leaves at the end of the block."""
 
-    def __init__(self, native: _zkcoord.RunLoop, client: object, *, is_job: bool = False) -> None:
+    def __init__(
+        self,
+        native: _zkcoord.RunLoop,
+        client: object,
+        *,
+        is_job: bool = False,
+        print_failure: Callable[[Exception], None] | None = None,
+    ) -> None:
+        self._print_failure = print_failure
         self._is_job = is_job
         self.native = native
         self._client = client
@@ -98,14 +107,17 @@ class Call(Generic[_T, _Guard]):
         verdict, failure = self._work.complete(_outcome(error), "" if error is None else _describe(error))
         self._scope.exit()
         self.guard._note_released()
-        if failure is not None:
-            log.failure(failure, error)
         if verdict == "return":
             self._run._results.append(self.result)
         elif verdict == "raise" and error is not None:
             self._run._failures.append(error)
         elif verdict == "report" and isinstance(error, Exception):
             self.error = error
+        if failure is not None:
+            prints = self._run._print_failure
+            log.failure(
+                failure, error, partial(prints, self.error) if prints and self.error is not None else None
+            )
         return not isinstance(error, GeneratorExit)
 
 

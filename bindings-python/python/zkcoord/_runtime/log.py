@@ -3,10 +3,14 @@
 from __future__ import annotations
 
 import logging
+import threading
+from collections.abc import Callable
 from contextlib import suppress
+from contextvars import copy_context
 
 from zkcoord import _zkcoord
 from zkcoord._runtime import cooperative
+from zkcoord._runtime.owner import running_loop
 
 _logger = logging.getLogger("zkcoord")
 # As the manual of ``logging`` asks of libraries: without it, warnings go to stderr in programs that log nothing.
@@ -19,21 +23,31 @@ def start() -> None:
     _zkcoord.pass_log_to(cooperative.callback(_log))
 
 
-def failure(line: str, error: BaseException | None) -> None:
-    """Logs the failure of a user's function as an error with its exception, which is what error trackers collect."""
-    with suppress(Exception):  # a broken handler must not end the loop that has called the function
-        _logger.error("%s", line, exc_info=error)
+def failure(line: str, error: BaseException | None, if_unshown: Callable[[], None] | None) -> None:
+    """Logs the failure of a user's function as an error with its exception, which is what error trackers collect.
 
+    Then calls ``if_unshown``, unless a handler has formatted the traceback.
+    """
+    # Taken now, because the traceback grows if the exception is raised again.
+    exc_info = None if error is None else (type(error), error, error.__traceback__)
 
-def shows_errors() -> bool:
-    """Returns whether the program has configured a handler that gets the logger's errors."""
-    logger: logging.Logger | None = _logger if _logger.isEnabledFor(logging.ERROR) else None
-    while logger:
-        for handler in logger.handlers:
-            if handler.level <= logging.ERROR and not isinstance(handler, logging.NullHandler):
-                return True
-        logger = logger.parent if logger.propagate else None
-    return False
+    def emit() -> None:
+        trace = None
+        with suppress(Exception):  # a broken handler must not end the loop that has called the function
+            if _logger.isEnabledFor(logging.ERROR):
+                record = _logger.makeRecord(_logger.name, logging.ERROR, __file__, 0, "%s", (line,), exc_info)
+                _logger.handle(record)
+                trace = record.exc_text
+        if if_unshown and not trace:
+            if_unshown()
+
+    if running_loop():
+        # A handler may block, for example to send an email. Error trackers read the context.
+        with suppress(RuntimeError):  # no thread can start
+            return threading.Thread(
+                target=copy_context().run, args=(emit,), name="zkcoord-log", daemon=False
+            ).start()
+    return emit()
 
 
 def _log(level: int, line: str) -> None:

@@ -8,9 +8,12 @@ import threading
 import weakref
 from collections.abc import Callable
 from contextvars import ContextVar
-from typing import TypeVar
+from typing import TYPE_CHECKING, TypeVar
 
 from zkcoord import _zkcoord
+
+if TYPE_CHECKING:
+    from asyncio import AbstractEventLoop
 
 _T = TypeVar("_T")
 
@@ -49,11 +52,16 @@ def current_thread() -> int:
     return current_greenlet() or _thread.number
 
 
+def running_loop() -> AbstractEventLoop | None:
+    """Returns the event loop that runs the caller."""
+    # asyncio is slow to import, and runs no loop unless the program has imported it.
+    get = getattr(sys.modules.get("asyncio"), "_get_running_loop", None)
+    return get() if get else None
+
+
 def _current_runner() -> int:
     """Returns the number of the task that runs this code, or else that of its greenlet or thread."""
-    # asyncio is slow to import, and runs no task unless the program has imported it.
-    running_loop = getattr(sys.modules.get("asyncio"), "_get_running_loop", None)
-    task = running_loop and running_loop() and sys.modules["asyncio"].current_task()
+    task = running_loop() and sys.modules["asyncio"].current_task()
     return number_of(task) if task else current_thread()
 
 

@@ -71,8 +71,8 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         may be async.
         """
         functions.async_function(fn)
-        handler = self._print_failure if on_error is None else _arguments.function("on_error", on_error)
-        run = self._serving()
+        handler = None if on_error is None else _arguments.function("on_error", on_error)
+        run = self._serving(has_handler=handler is not None)
         with run:
             while offer := await result_of(run.native.next()):
                 if call := run.start(offer, Guard):
@@ -80,7 +80,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
                         async with call.guard.cancel_on_loss():
                             with failing_if_cancelled_elsewhere():
                                 await finished(fn, fn(call.guard))
-                    if call.error is not None:
+                    if handler is not None and call.error is not None:
                         await finished(handler, handler(call.error))
         run.result()
 
