@@ -1,7 +1,7 @@
 // The log of the core, where Node's programs look for one: the diagnostics channel `zkcoord`, and NODE_DEBUG=zkcoord.
 
 import { channel } from 'node:diagnostics_channel'
-import { debuglog } from 'node:util'
+import { debuglog, inspect } from 'node:util'
 
 import native from '../native.cjs'
 import { listen } from './events.js'
@@ -37,11 +37,18 @@ export function publishLog(): void {
 }
 
 /**
- * Publishes one message in this thread.
+ * Publishes the failure of a function in this thread. Serializing or printing the message leaves out what was thrown, which may
+ * have cycles or credentials, as the errors of HTTP clients do.
  *
  * @internal
  */
-export function publish(line: LogMessage): void {
+export function publishFailure(message: string, thrown?: { error: unknown }): void {
+  const line: LogMessage = { level: 'error', message }
+  const withoutError = { value: () => line }
+  publish(Object.defineProperties({ ...line, ...thrown }, { toJSON: withoutError, [inspect.custom]: withoutError }))
+}
+
+function publish(line: LogMessage): void {
   print('%s: %s', line.level, line.message)
   // A subscriber that throws does not stop the others: Node reports its exception as uncaught.
   if (lines.hasSubscribers) lines.publish(line)

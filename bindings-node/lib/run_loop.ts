@@ -6,7 +6,7 @@ import * as check from './arguments.js'
 import { ClosedError, LockLostError } from './error.js'
 import { inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
-import { publish } from './log.js'
+import { publishFailure } from './log.js'
 import { settle } from './op.js'
 import { newOwner } from './owner.js'
 
@@ -102,7 +102,7 @@ export async function drive<T>(
 /** Reports how a function ended, and returns the verdict. Logs a failure along with what was thrown, for error trackers. */
 function complete(work: Work, outcome: Parameters<Work['complete']>, thrown?: { error: unknown }) {
   const [verdict, message] = work.complete(...outcome)
-  if (message !== null) publish({ level: 'error', message, ...thrown })
+  if (message !== null) publishFailure(message, thrown)
   return verdict
 }
 

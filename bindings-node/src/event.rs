@@ -33,6 +33,10 @@ impl Listener {
         Ok(Listener { outbox: CompletionQueue::of(env)?.outbox(), number })
     }
 
+    pub(crate) fn shares_thread(&self, other: &Listener) -> bool {
+        Arc::ptr_eq(&self.outbox, &other.outbox)
+    }
+
     /// Has the listener called on its own thread, soon. Returns `false` if that thread has ended.
     pub(crate) fn notify(&self, text: impl Into<String>) -> bool {
         self.send(Some(text.into()), None)

@@ -18,6 +18,15 @@ pub fn on_log(env: &Env, listener: u32) -> napi::Result<Outcome<()>> {
     Ok(Outcome(zkcoord::log::set(Level::Debug, pass_on)))
 }
 
+/// Passes the failure of a function to the other threads. Its own thread publishes it together with the exception.
+pub(crate) fn pass_failure_on(env: &Env, line: &str) {
+    let (text, own) = (format!("{} {line}", Level::Error.name()), Listener::new(env, 0).ok());
+    let listeners = LISTENERS.lock().unwrap_or_else(PoisonError::into_inner);
+    for listener in listeners.iter().filter(|it| own.as_ref().is_none_or(|own| !it.shares_thread(own))) {
+        listener.notify(text.as_str());
+    }
+}
+
 fn pass_on(level: Level, line: &str) {
     let text = format!("{} {line}", level.name());
     let mut listeners = LISTENERS.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,10 +1,11 @@
 //! The core's `RunLoop` and `Work`, method by method.
 
-use napi::bindgen_prelude::{Function, Unknown};
+use napi::bindgen_prelude::{Env, Function, Unknown};
 use napi_derive::napi;
 use zkcoord::{OnError, Verdict, WorkOutcome};
 
 use crate::guard::Guard;
+use crate::log;
 use crate::promise::Pending;
 
 /// The loop of one call of `run`.
@@ -46,9 +47,15 @@ impl Work {
 
     /// Core's `Work::complete_unlogged`. Without an error, the function has returned.
     #[napi(catch_unwind, ts_return_type = "['continue' | 'report' | 'return' | 'raise', string | null]")]
-    pub fn complete(&self, error: Option<String>, is_interruption: bool) -> (&'static str, Option<String>) {
+    pub fn complete(
+        &self,
+        env: &Env,
+        error: Option<String>,
+        is_interruption: bool,
+    ) -> (&'static str, Option<String>) {
         let failure = if is_interruption { WorkOutcome::Interrupted } else { WorkOutcome::Failed };
         let (verdict, line) = self.0.complete_unlogged(error.map_or(WorkOutcome::Returned, failure));
+        line.iter().for_each(|line| log::pass_failure_on(env, line));
         let verdict = match verdict {
             Verdict::Continue => "continue",
             Verdict::Report => "report",

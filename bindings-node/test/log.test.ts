@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { inspect } from 'node:util'
 
 import type { LogMessage } from 'zkcoord'
 
 import { run } from './process.js'
-import { aborted, eventually, scenario } from './support.js'
+import { aborted, eventually, scenario, TIMEOUT } from './support.js'
 
 scenario('the log is published on the diagnostics channel zkcoord', async ({ client, observer, chroot }) => {
   const messages: LogMessage[] = []
@@ -30,7 +31,8 @@ scenario('every loop logs a failure once, as an error with what was thrown', asy
   const own = await client()
   const messages: LogMessage[] = []
   const listener = (message: unknown) => void messages.push(message as LogMessage)
-  const thrown = new Error('no customer')
+  const thrown = Object.assign(new Error('no customer'), { request: { password: 'a secret', error: {} } })
+  thrown.request.error = thrown
   const fail = () => Promise.reject(thrown)
   subscribe('zkcoord', listener)
   try {
@@ -45,6 +47,25 @@ scenario('every loop logs a failure once, as an error with what was thrown', asy
     failures.map(({ level, error }) => [level, error === thrown]),
     Array.from({ length: 3 }, () => ['error', true]),
   )
+  for (const show of [JSON.stringify, inspect]) assert.doesNotMatch(show(failures), /a secret/)
+})
+
+scenario("a worker's failure is logged in the main thread too", async ({ hosts }) => {
+  const program = `
+    const { subscribe } = await import('node:diagnostics_channel')
+    const { Worker } = await import('node:worker_threads')
+    const timer = setTimeout(() => {}, ${TIMEOUT})
+    subscribe('zkcoord', ({ level, message }) => {
+      if (!message.includes('no customer')) return
+      console.log(level)
+      clearTimeout(timer)
+    })
+    const lead = async (hosts) => {
+      const client = await require('zkcoord').connect(hosts)
+      await client.election('/leader').run(() => Promise.reject(new Error('no customer'))).catch(() => client.close())
+    }
+    new Worker('(' + lead + ')(' + JSON.stringify(hosts) + ')', { eval: true, execArgv: [] })`
+  assert.equal((await run(hosts, program).ended).output, 'error\n')
 })
 
 scenario('NODE_DEBUG=zkcoord prints the log', async ({ hosts, observer, chroot }) => {
