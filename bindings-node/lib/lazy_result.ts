@@ -1,5 +1,6 @@
 // Results that do their work only when they are consumed, which is after the lock has been released.
 
+import { Readable } from 'node:stream'
 import { isProxy } from 'node:util/types'
 
 const reported = new Set<string>()
@@ -28,7 +29,9 @@ type Candidate = Partial<
 > & { listenerCount?(event: string): number }
 
 function lazyKind(result: Candidate): string | undefined {
-  if (typeof result.pipe !== 'function') return typeof result.getReader === 'function' ? 'a stream' : undefined
+  if (typeof result.pipe !== 'function') {
+    return typeof result.getReader === 'function' && !Readable.isDisturbed(result as never) ? 'a stream' : undefined
+  }
   // A Subject has `next`, and starts no work when it is subscribed to.
   if (typeof result.subscribe === 'function') return result.next ? undefined : 'an Observable'
   // Sockets, responses and loggers are streams too. So a writable one counts only while something is piped into it.

@@ -1,7 +1,7 @@
 // One client for each set of arguments, for programs that have no place to connect.
 
 import * as check from './arguments.js'
-import type { Client } from './client.js'
+import { Client } from './client.js'
 import { open } from './connect.js'
 import { argumentError } from './error.js'
 import { type ConnectOptions, connectOptions } from './options.js'
@@ -50,7 +50,15 @@ class Registry {
     const entry: Entry = {
       connecting: connect().then(
         (client) => {
-          entry.client = Object.defineProperty(client, Symbol.asyncDispose, { value: leaveOpen })
+          // A closing client refuses new calls, although its state is not `closed` yet.
+          const close: Client['close'] = (options) => {
+            if (this.#entries.get(key) === entry) this.#entries.delete(key)
+            return Client.prototype.close.call(client, options)
+          }
+          entry.client = Object.defineProperties(client, {
+            close: { value: close, configurable: true, writable: true },
+            [Symbol.asyncDispose]: { value: leaveOpen },
+          })
           return client
         },
         (error: unknown) => {

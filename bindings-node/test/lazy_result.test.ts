@@ -44,6 +44,7 @@ scenario('finished work, and objects that only resemble lazy ones, are not warne
     () => new PassThrough(),
     () => new ServerResponse(new IncomingMessage()),
     () => new Proxy({}, { get: (_, name) => (name === 'then' ? undefined : process.exit(1)) }),
+    async () => { const { body } = new Response('a'); for await (const _ of body); return body },
     async () => { const rows = Readable.from(['a']); await rows.toArray(); return rows },
     async () => { const out = new PassThrough().resume(); await pipeline(Readable.from(['a']), out); return out }`
   const load = `await client.missGuard('/misses').load('key', () => Readable.from([1]))`

@@ -20,6 +20,15 @@ scenario('concurrent callers share a client until it is closed', async ({ hosts 
   }
 })
 
+scenario('a client that is still closing is replaced', async ({ hosts }) => {
+  const old = await sharedClient(hosts)
+  const guard = await old.mutex('/lock').acquire({ timeout: TIMEOUT })
+  const closing = old.close()
+  const next = await sharedClient(hosts)
+  assert.equal(await next.counter('/runs').increment({ timeout: TIMEOUT }), 1n)
+  await Promise.all([guard.release(), closing, next.close()])
+})
+
 test('equal arguments share a client without waiting for a server', async () => {
   const get = (password: string, locksPath?: string) =>
     sharedClient(REFUSING, { sasl: Sasl.digest('ann', password), auth: ['digest', 'a:b'], locksPath })
