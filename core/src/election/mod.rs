@@ -190,7 +190,9 @@ impl Election {
     pub fn is_leader(&self) -> bool {
         let Some(hold) = self.current_hold() else { return false };
         let node = hold.held_node();
-        let leads = node.is_certain() || (!hold.has_ended() && node.is_certainly_retained(&current_owners()));
+        // After a raised loss, the program depends on a guard that stays lost.
+        let leads = node.is_certain()
+            || (!hold.has_ended() && !node.is_loss_raised() && node.is_certainly_retained(&current_owners()));
         if !leads {
             hold.note_failed_check(&current_owners());
         }

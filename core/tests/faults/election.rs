@@ -108,4 +108,5 @@ fn a_leader_does_not_lead_again_once_a_check_or_a_write_has_failed() {
     assert_eq!(leads, [true, false, false, false, true]);
     assert_lost(late.1.check());
     assert!(!late.0.is_leader());
+    assert!(late.0.resign(), "its node still blocked the other candidates");
 }

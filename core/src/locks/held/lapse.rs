@@ -126,15 +126,15 @@ impl HeldNode {
         self.state.lock().is_loss_raised = true;
     }
 
+    pub(crate) fn is_loss_raised(&self) -> bool {
+        self.state.lock().is_loss_raised
+    }
+
     /// Returns whether the node is retained under a renewed lease, so that no other client can have the lock. Returns `false` to
-    /// the blocks that retain it, which are identified by `owners`: they must learn of the loss. Returns `false` to all once the
-    /// loss was raised, because the program then depends on a guard that stays lost.
+    /// the blocks that retain it, which are identified by `owners`: they must learn of the loss.
     pub(crate) fn is_certainly_retained(&self, owners: &[u64]) -> bool {
-        let state = self.state.lock();
-        let (is_own_block, is_raised) =
-            (state.blocks.iter().any(|owner| owners.contains(owner)), state.is_loss_raised);
-        drop(state);
-        !is_own_block && !is_raised && self.is_retained() && self.session.is_alive()
+        let is_own_block = self.state.lock().blocks.iter().any(|owner| owners.contains(owner));
+        !is_own_block && self.is_retained() && self.session.is_alive()
     }
 
     /// Waits until the node is neither held nor retained.
