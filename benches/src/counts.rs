@@ -1,6 +1,10 @@
 //! The instructions and allocations of one operation. Unlike times, they hardly depend on what else the machine does.
 //!
 //! Each operation is repeated in a process of its own, under callgrind. Only [`counted`] counts, but for all threads.
+//!
+//! A busy machine changes the counts by a few percent, because timers fire and batches have other sizes. Another compiler or other
+//! settings of the release profile change them by more, so the results name both. The profiles stay in `.build/bench/`, for
+//! `callgrind_annotate --inclusive=yes FILE`. With `CARGO_PROFILE_RELEASE_DEBUG=line-tables-only` they have the lines of the source.
 
 use std::path::Path;
 use std::process::Command;

@@ -1,4 +1,7 @@
-//! The two kinds of lines of the protocol between the harness and a contestant: a job, and its score.
+//! The protocol between the harness and a contestant.
+//!
+//! A contestant is a program that gets the server's address as its last argument, connects, and prints `ready`. Then it answers each
+//! [`Job`] on stdin with its [`Score`], or with `failed: REASON`.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,7 +12,11 @@ use crate::Result;
 /// One slice: `run VERB CREW SECONDS PATH`.
 #[derive(Clone, Debug)]
 pub(crate) struct Job {
-    /// The operation that every member of the crew repeats.
+    /// The operation that every member of the crew repeats: `lock` (all use the mutex `PATH`), `locks` (number N uses the mutex
+    /// `PATH/N`), `read`, `semaphore` or `add`.
+    ///
+    /// With `-new`, each operation uses a new child of `PATH`, and with `-known` one of 64. With `local-`, it takes a local lock first.
+    /// A verb that begins with `one-` is a single call, timed without its release.
     pub(crate) verb: String,
     /// The number of threads or tasks.
     pub(crate) crew: usize,

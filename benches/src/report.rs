@@ -1,4 +1,8 @@
 //! Computes medians and ratios, and prints and saves them.
+//!
+//! The columns are the medians below and the fields of [`Score`](crate::job::Score). `requests` includes pings and the start and end of a
+//! slice, and processor times are means. `ours / it` is the median of the rounds' quotients, so it can differ from the quotient of the
+//! medians, which docs/performance.md shows.
 
 use std::fmt::Write as _;
 use std::time::Duration;
