@@ -38,6 +38,8 @@ checks! {
     NoTaskIsLeft, NoNodeIsLeft, NoDirectoryIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
     // call_order.rs
     OrderOfCalls,
+    // coincidences.rs
+    RefusalRenewsNoLease, DeletedAddIsNotRepeated,
     // connections.rs
     WaitersDoNotWrite, SilentAddressLosesNothing, EmptyServerIsRefused, RestoreIsNoticed, RestoreRevivesNoLock,
     RestoreDropsReservations, HistoryOutlastsAnEmptyServer, WaiterLeavesALoneServer,

@@ -2,6 +2,7 @@
 
 mod bursts;
 pub mod call_order;
+mod coincidences;
 mod connections;
 mod controlled_jobs;
 mod counter;
@@ -91,6 +92,7 @@ const ALL: &[Choice] = &[
     ("call-order", |plan| Arc::new(call_order::Batches::new(plan))),
     ("untold", |_| Arc::new(untold::Untold::new())),
     ("connections", |_| Arc::new(connections::Connections)),
+    ("coincidences", |_| Arc::new(coincidences::Coincidences)),
     ("short-lived", |plan| Arc::new(short_lived::ShortLived::new(plan))),
     (nested::NAME, |_| Arc::new(nested::Nested::default())),
     ("counter", |_| Arc::new(counter::Counters::new())),

@@ -23,12 +23,13 @@ struct Stage<'a> {
 
 pub async fn check(rival: &Caller, recipe: Recipe) {
     let stage = Stage { holder: connect(&rival.plan, 0).await, rival, recipe, owner: unique_owner() };
-    match (fastrand::u8(..6), recipe) {
+    match (fastrand::u8(..7), recipe) {
         (0, _) => stage.drop_the_run().await,
         (1, _) => stage.close_from_inside().await,
         (2, _) => stage.close_under_a_block().await,
         (3, _) => stage.exceed_max_hold().await,
         (4, _) => stage.exceed_max_hold_while_leaving().await,
+        (5, _) => stage.overrun_while_leaving().await,
         (_, Recipe::Election) => stage.stay_in_the_handler().await,
         (_, Recipe::Shards) => stage.hang().await,
     }
@@ -136,6 +137,16 @@ impl Stage<'_> {
         guard.max_hold(millis(limit)).expect("no fork");
         run_loop.leave();
         self.hand_over(limit.max(self.reserve()), || _ = work.complete(WorkOutcome::Returned)).await;
+    }
+
+    async fn overrun_while_leaving(&self) {
+        let (run_loop, work, _guard) = self.start().await;
+        run_loop.leave();
+        let early = run_loop.next().timeout(millis(2 * self.rival.plan.grace_period())).await;
+        check!(RunWaitsForItsFunctions, early.is_err(), "the loop has ended before its function");
+        work.complete(WorkOutcome::Returned);
+        let end = self.holder.expect("next", run_loop.next()).await;
+        check!(EndingRunStartsNothing, end.is_none(), "after an overrun");
     }
 
     async fn stay_in_the_handler(&self) {
