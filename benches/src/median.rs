@@ -1,4 +1,7 @@
 //! The median of the rounds, and how far it can be trusted.
+//!
+//! From six rounds on, a median has a 95 % confidence interval. If a goal lies within it, the run does not decide that goal. The interval
+//! assumes independent rounds, so two runs may differ by more.
 
 /// The chance that the true median is outside of its [`interval`].
 const RISK: f64 = 0.05;
