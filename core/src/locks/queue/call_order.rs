@@ -5,7 +5,7 @@
 //!
 //! 1. A call takes a [`Ticket`] when it starts, and enters the *line* of its client's calls for that lock.
 //! 2. It sends its create once the calls before it have sent theirs. It does not wait for their responses, unless one of them
-//!    is known to create the directory too. Creates that race with the directory's would often be refused, and so reordered.
+//!    is known to create the directory too, or has lost its response. Creates that are sent meanwhile would often be reordered.
 //! 3. When the outcome of its create is known, it waits until it is first in line.
 //! 4. If it has a node that is not older than those of the calls before it, it leaves the line and waits in the lock's queue.
 //! 5. Otherwise it is *recalled*, and so are all calls behind it. They delete their nodes and go on at step 2. No node therefore
@@ -50,8 +50,8 @@ struct Line {
     unsent_from: u64,
     /// The `czxid` of the last node that was found to be in order.
     last_czxid: i64,
-    /// The last call that sent the directory along with its create.
-    creates_directory: Option<u64>,
+    /// The last call whose node the later ones wait for, before they send their creates (step 2).
+    awaited: Option<u64>,
 }
 
 #[derive(Debug, Default)]
@@ -73,12 +73,10 @@ impl Line {
 
     /// Returns whether the call may send its create now (steps 2 and 6).
     fn has_turn(&self, number: u64) -> bool {
-        let awaits_directory =
-            self.creates_directory.is_some_and(|other| other < number && self.calls.contains_key(&other));
+        let is_held_back =
+            self.awaited.is_some_and(|other| other < number && self.calls.contains_key(&other));
         self.calls.range(self.unsent_from..).next().is_some_and(|(next, call)| {
-            *next == number
-                && !awaits_directory
-                && (call.reorderings < MAX_REORDERINGS || self.is_first(number))
+            *next == number && !is_held_back && (call.reorderings < MAX_REORDERINGS || self.is_first(number))
         })
     }
 
@@ -162,8 +160,9 @@ impl Place {
     }
 
     /// Makes the later calls wait with their creates until this one has its node, or has given up (step 2).
-    pub(super) fn note_creates_directory(&self) {
-        self.0.line.lock().creates_directory = Some(self.0.number);
+    pub(super) fn hold_back_later_calls(&self) {
+        let mut line = self.0.line.lock();
+        line.awaited = line.awaited.filter(|other| line.calls.contains_key(other)).max(Some(self.0.number));
     }
 
     /// Waits for the calls before this one, and returns whether its node is in order. If not, the call is recalled. `czxid` is `None`
@@ -176,7 +175,7 @@ impl Place {
             // Readers may share a `czxid`.
             Some(czxid) if czxid >= line.last_czxid => {
                 line.last_czxid = czxid;
-                if line.creates_directory.take_if(|creator| *creator == number).is_some() {
+                if line.awaited.take_if(|awaited| *awaited == number).is_some() {
                     line.wake_unsent();
                 }
                 true
