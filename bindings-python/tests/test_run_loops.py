@@ -67,10 +67,8 @@ def test_a_failure_and_an_overrun_are_logged_while_the_run_still_waits(sandbox, 
     go_on.set()
     with pytest.raises(OSError, match="the disk"):
         running.finish()
-    # xdist cannot send a report whose captured traceback has the lone surrogate.
-    for handler in logging.getLogger().handlers:
-        if isinstance(handler, type(caplog.handler)):
-            handler.clear()
+    # A handler that writes UTF-8 would lose the whole record if its traceback had the lone surrogate.
+    assert rb"is full \udc80" in caplog.text.encode().partition(b"Traceback")[2]
 
 
 def test_a_close_that_no_server_confirms_is_logged(proxied, caplog):

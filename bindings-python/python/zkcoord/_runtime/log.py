@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import logging
 import threading
+import traceback
 from collections.abc import Callable
 from contextlib import suppress
 from contextvars import copy_context
@@ -36,8 +37,9 @@ def failure(line: str, error: BaseException | None, if_unshown: Callable[[], Non
         with suppress(Exception):  # a broken handler must not end the loop that has called the function
             if _logger.isEnabledFor(logging.ERROR):
                 record = _logger.makeRecord(_logger.name, logging.ERROR, __file__, 0, "%s", (line,), exc_info)
+                record.exc_text = escaped = _escaped_traceback(error)
                 _logger.handle(record)
-                trace = record.exc_text
+                trace = None if escaped else record.exc_text
         if if_unshown and not trace:
             if_unshown()
 
@@ -48,6 +50,13 @@ def failure(line: str, error: BaseException | None, if_unshown: Callable[[], Non
                 target=copy_context().run, args=(emit,), name="zkcoord-log", daemon=False
             ).start()
     return emit()
+
+
+def _escaped_traceback(error: BaseException | None) -> str | None:
+    """Returns the escaped traceback if it has a lone surrogate, with which a handler that writes UTF-8 would lose the record."""
+    text = "".join(traceback.format_exception(error)).rstrip("\n")
+    escaped = text.encode(errors="backslashreplace").decode()
+    return None if escaped == text else escaped
 
 
 def _log(level: int, line: str) -> None:
