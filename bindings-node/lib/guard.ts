@@ -298,6 +298,15 @@ export class Guard {
   }
 
   /**
+   * Sets the function to call when the guard is released or garbage collected.
+   *
+   * @internal
+   */
+  static onEnd(guard: Guard, callback: () => void): void {
+    guard.#hold.onEnd = callback
+  }
+
+  /**
    * Notes that the function with this owner asks for locks at these paths. If one of them is its own lost lock, the function knows of
    * the loss, although only a callback may have looked.
    *
@@ -355,11 +364,13 @@ interface Hold {
   listener: number
   /** Keeps the node of a lost lock until the listeners of the signal have run. A guard whose signal was never read has none. */
   handler: LossHandler | undefined
+  onEnd?: () => void
 }
 
 function stopListening(hold: Hold): void {
   unlisten(hold.listener)
   hold.listener = 0
+  hold.onEnd?.()
   hold.handler?.end()
 }
 

@@ -8,7 +8,7 @@ import { type Queue, toQueue } from './inspect.js'
 import { LockCalls } from './lock_calls.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
-import { runOwned } from './owned.js'
+import { keepingOwner, runOwned } from './owned.js'
 import { beganInOwner, currentOwner } from './owner.js'
 import { runHolding } from './run.js'
 import type { Subject } from './span.js'
@@ -76,7 +76,8 @@ export class Mutex {
    * ```
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await this.#calls.acquire(acquireOptions(options))
+    const acquiring = this.#calls.acquire(acquireOptions(options))
+    return await (this.#isOwned() ? keepingOwner(acquiring) : acquiring)
   }
 
   /** Returns whether this lock goes to an owner. If the caller's has ended, `run` begins another, so that it can still nest. */
@@ -122,7 +123,8 @@ export class Mutex {
    * ```
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    return await this.#calls.tryAcquire(callOptions(options))
+    const trying = this.#calls.tryAcquire(callOptions(options))
+    return await (this.#isOwned() ? keepingOwner(trying) : trying)
   }
 
   /**

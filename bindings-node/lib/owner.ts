@@ -1,19 +1,21 @@
 // The owner of a lock. All callers share one thread, so an owner is an async context.
 //
-// A socket or a timer inherits its context for good. So a context has its owner only until the calls of `run` that
-// enclose it have ended. Calls that a callback makes never prolong that, or each handler of a backlog would pass the owner
-// on to the next.
+// A socket or a timer inherits its context for good. So a context has its owner only while a call of `run` that encloses
+// it is in use. A `run` inside a callback does not keep the enclosing one in use, or each handler of a backlog would pass
+// the owner on to the next. A guard does, or a task that outlives its `run` would wait for its own lock.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 interface Owner {
   readonly id: number
-  /** The calls of `run` or `asOwner` that enclose this context. */
+  /** The calls of `run` or `asOwner` that enclose this context, the innermost last. */
   readonly scopes: readonly Scope[]
 }
 
 interface Scope {
-  isOpen: boolean
+  /** Counts its function while that runs, and its guards and waiting acquires. At 0, the scope has ended for good. */
+  uses: number
+  onEnd?: (() => void) | undefined
 }
 
 const owners = new AsyncLocalStorage<Owner>()
@@ -50,7 +52,7 @@ let latest = 0
  * ```
  */
 export function asOwner<T>(fn: () => T): T {
-  return owners.run({ id: newOwner(), scopes: [{ isOpen: true }] }, fn)
+  return owners.run({ id: newOwner(), scopes: [{ uses: Infinity }] }, fn)
 }
 
 /**
@@ -60,17 +62,48 @@ export function asOwner<T>(fn: () => T): T {
  */
 export function withOwner<T>(fn: (end: () => void) => T): T {
   const outer = liveOwner()
-  const scope = { isOpen: true }
   // Leave out the scopes that have ended, or a chain of runs that start each other would grow forever.
-  const scopes = [...(outer?.scopes.filter(({ isOpen }) => isOpen) ?? []), scope]
-  return owners.run({ id: outer?.id ?? newOwner(), scopes }, fn, () => {
-    scope.isOpen = false
+  const enclosing = outer?.scopes.filter(isInUse) ?? []
+  const scope: Scope = { uses: 0 }
+  const end = use(scope)
+  return owners.run({ id: outer?.id ?? newOwner(), scopes: [...enclosing, scope] }, fn, () => {
+    end()
+    // The guards that `fn` leaves behind now belong to its caller.
+    if (isInUse(scope)) scope.onEnd ??= useInnermost(enclosing)
   })
+}
+
+/**
+ * Keeps the owner of the current async context, if it has one, until the returned function is called.
+ *
+ * @internal
+ */
+export function retainOwner(): (() => void) | undefined {
+  return useInnermost(owners.getStore()?.scopes)
+}
+
+function useInnermost(scopes: readonly Scope[] | undefined): (() => void) | undefined {
+  const scope = scopes?.findLast(isInUse)
+  return scope && use(scope)
+}
+
+/** Adds a use, and returns an idempotent function that removes it. */
+function use(scope: Scope): () => void {
+  let isUsed = true
+  scope.uses++
+  return () => {
+    if (isUsed && --scope.uses === 0) scope.onEnd?.()
+    isUsed = false
+  }
+}
+
+function isInUse(scope: Scope): boolean {
+  return scope.uses > 0
 }
 
 function liveOwner(): Owner | undefined {
   const owner = owners.getStore()
-  return owner?.scopes.some(({ isOpen }) => isOpen) ? owner : undefined
+  return owner?.scopes.some(isInUse) ? owner : undefined
 }
 
 /**

@@ -9,7 +9,7 @@ import { LockCalls } from './lock_calls.js'
 import type { MutexOptions } from './mutex.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
-import { runOwned } from './owned.js'
+import { keepingOwner, runOwned } from './owned.js'
 import { currentOwner, newOwner } from './owner.js'
 import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
@@ -47,8 +47,8 @@ export class ReentrantMutex {
 
   /**
    * Waits for the lock, calls `fn` with the guard, and releases the lock when the result of `fn` is settled. Within `fn`,
-   * and everything that it starts, the lock is acquired again at once. An owner that this call begins ends with `fn`.
-   * Later callbacks of its timers and sockets have no owner, even if `fn` has left a guard behind.
+   * and everything that it starts, the lock is acquired again at once. An owner that this call begins ends with `fn`,
+   * unless `fn` leaves a guard or a waiting `acquire` behind. Later callbacks of its timers and sockets have no owner.
    *
    * @param fn - the function to call; its argument is the guard
    * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
@@ -80,7 +80,7 @@ export class ReentrantMutex {
    *   {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await this.#calls.acquire(acquireOptions(options))
+    return await keepingOwner(this.#calls.acquire(acquireOptions(options)))
   }
 
   /**
@@ -91,7 +91,7 @@ export class ReentrantMutex {
    * @throws the errors of {@link Mutex.tryAcquire}
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    return await this.#calls.tryAcquire(callOptions(options))
+    return await keepingOwner(this.#calls.tryAcquire(callOptions(options)))
   }
 
   /**

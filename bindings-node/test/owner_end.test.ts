@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { AsyncResource } from 'node:async_hooks'
+import { EventEmitter, once } from 'node:events'
 
 import { AcquireTimeoutError, asOwner, type Client, type Mutex, type ReentrantMutex } from 'zkcoord'
 
@@ -37,14 +38,59 @@ for (const [name, make] of Object.entries(LOCKS)) {
     assert.equal(await sharesOwner(await asOwner(() => setup.run(openSocket)), lock), true)
   })
 
-  scenario(`a guard of ${name} or a waiting call does not keep the owner`, async ({ client }) => {
+  scenario(`a guard of ${name} keeps the owner until it is released`, async ({ client }) => {
     const { setup, lock } = locks(await client())
-    const [socket, guard] = await setup.run(async () => [openSocket(), await lock.acquire()] as const)
-    assert.equal(await socket(() => lock.tryAcquire()), null)
-    const [other, waiting] = await setup.run(() => [openSocket(), lock.acquire()] as const)
-    assert.equal(await sharesOwner(other, setup), false)
-    await guard.release()
-    await (await waiting).release()
+    for (const acquire of [() => lock.acquire(), () => lock.tryAcquire()]) {
+      const [socket, guard] = await setup.run(async () => [openSocket(), await setup.run(acquire)] as const)
+      assert.equal(await sharesOwner(socket, lock), true)
+      await guard!.release()
+      assert.equal(await sharesOwner(socket, lock), false)
+    }
+  })
+
+  scenario(`a call that waits for ${name} keeps the owner until it fails`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    await using _rival = await lock.acquire()
+    const abort = new AbortController()
+    const [socket, waiting] = await setup.run(async () => {
+      assert.equal(await lock.tryAcquire(), null)
+      await assert.rejects(lock.run(openSocket, { timeout: 0 }), AcquireTimeoutError)
+      return [openSocket(), lock.acquire({ signal: abort.signal })] as const
+    })
+    assert.equal(await sharesOwner(socket, setup), true)
+    abort.abort()
+    await assert.rejects(waiting, { name: 'AbortError' })
+    assert.equal(await sharesOwner(socket, setup), false)
+  })
+
+  scenario(`a task that outlives its run acquires ${name} again`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    const failed = new EventEmitter()
+    const work = async () => {
+      const ended = once(failed, 'end')
+      await using _outer = await lock.acquire()
+      await ended
+      await using inner = await lock.tryAcquire()
+      return inner !== null
+    }
+    let task: Promise<boolean> | undefined
+    await assert.rejects(setup.run(() => Promise.all([(task = work()), Promise.reject(new Error('failed'))])))
+    failed.emit('end')
+    assert.equal(await task, true)
+  })
+
+  scenario(`a guard of ${name} inside a handler's run does not pass the owner on`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    const rival = await lock.acquire()
+    const [handled] = await setup.run(() => {
+      const socket = openSocket()
+      const handle = async () => {
+        await using _nested = await lock.acquire({ timeout: TIMEOUT })
+        assert.equal(await socket(() => lock.tryAcquire()), null)
+      }
+      return [socket(() => lock.run(handle))]
+    })
+    await Promise.all([rival.release(), handled])
   })
 
   scenario(`a handler that began inside run can nest ${name}, and excludes later handlers`, async ({ client }) => {
@@ -82,3 +128,11 @@ for (const [name, make] of Object.entries(LOCKS)) {
     await socket(() => lock.run(handle))
   })
 }
+
+scenario('the guard of a plain mutex keeps no owner', async ({ client }) => {
+  const own = await client()
+  const lock = own.reentrantMutex('/lock')
+  const [socket, guard] = await lock.run(async () => [openSocket(), await own.mutex('/plain').acquire()] as const)
+  assert.equal(await sharesOwner(socket, lock), false)
+  await guard.release()
+})
