@@ -74,7 +74,11 @@ for (const [name, make] of Object.entries(LOCKS)) {
       return inner !== null
     }
     let task: Promise<boolean> | undefined
-    await assert.rejects(setup.run(() => Promise.all([(task = work()), Promise.reject(new Error('failed'))])))
+    const failing = setup.run(() => {
+      task = work()
+      return Promise.all([task, Promise.reject(new Error('failed'))])
+    })
+    await assert.rejects(failing)
     failed.emit('end')
     assert.equal(await task, true)
   })

@@ -53,7 +53,7 @@ def failure(line: str, error: BaseException | None, if_unshown: Callable[[], Non
 
 
 def _escaped_traceback(error: BaseException | None) -> str | None:
-    """Returns the escaped traceback if it has a lone surrogate, with which a handler that writes UTF-8 would lose the record."""
+    """Returns the escaped traceback if it has a lone surrogate, which a handler cannot write as UTF-8."""
     text = "".join(traceback.format_exception(error)).rstrip("\n")
     escaped = text.encode(errors="backslashreplace").decode()
     return None if escaped == text else escaped
