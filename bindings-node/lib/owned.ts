@@ -16,7 +16,7 @@ export function runOwned<T>(
   limits: Limits,
 ): Promise<T> {
   return withOwner(async (end) => {
-    // The use ends before the release, so that callbacks during that round trip do not share the owner.
+    // The scope ends before the release, so that callbacks during that round trip do not share the owner.
     const work = async (guard: Guard) => {
       try {
         return await fn(guard)

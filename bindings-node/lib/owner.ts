@@ -1,24 +1,27 @@
 // The owner of a lock. All callers share one thread, so an owner is an async context.
 //
-// A socket or a timer inherits its context for good. So a context has its owner only while a call of `run` that encloses
-// it is in use. A `run` inside a callback does not keep the enclosing one in use, or each handler of a backlog would pass
-// the owner on to the next. A guard does, or a task that outlives its `run` would wait for its own lock.
+// A socket or a timer inherits its context for good. So a context has its owner only in two cases:
+//
+// 1. A call of `run` that encloses the context is still open. Other calls of `run` do not count, or each handler of a backlog
+//    would pass the owner on to the next.
+// 2. A guard or a waiting acquire of the owner has outlived all calls of `run` that enclose it. Otherwise a task that outlives
+//    its `run` would wait for its own lock.
 
 import { AsyncLocalStorage } from 'node:async_hooks'
 
 interface Owner {
   readonly id: number
-  /** The calls of `run` or `asOwner` that enclose this context, the innermost last. */
-  readonly scopes: readonly Scope[]
+  /** Its guards and waiting acquires. */
+  readonly uses: Set<{ readonly context: Context }>
 }
 
-interface Scope {
-  /** Counts its function while that runs, and its guards and waiting acquires. At 0, the scope has ended for good. */
-  uses: number
-  onEnd?: (() => void) | undefined
+interface Context {
+  readonly owner: Owner
+  /** The calls of `run` or `asOwner` that enclose this context. */
+  readonly scopes: readonly { isOpen: boolean }[]
 }
 
-const owners = new AsyncLocalStorage<Owner>()
+const contexts = new AsyncLocalStorage<Context>()
 
 /** Each thread counts for itself, because clients are not shared between threads. */
 let latest = 0
@@ -52,7 +55,7 @@ let latest = 0
  * ```
  */
 export function asOwner<T>(fn: () => T): T {
-  return owners.run({ id: newOwner(), scopes: [{ uses: Infinity }] }, fn)
+  return contexts.run({ owner: { id: newOwner(), uses: new Set() }, scopes: [{ isOpen: true }] }, fn)
 }
 
 /**
@@ -61,15 +64,12 @@ export function asOwner<T>(fn: () => T): T {
  * @internal
  */
 export function withOwner<T>(fn: (end: () => void) => T): T {
-  const outer = liveOwner()
+  const outer = ownedContext()
+  const scope = { isOpen: true }
   // Leave out the scopes that have ended, or a chain of runs that start each other would grow forever.
-  const enclosing = outer?.scopes.filter(isInUse) ?? []
-  const scope: Scope = { uses: 0 }
-  const end = use(scope)
-  return owners.run({ id: outer?.id ?? newOwner(), scopes: [...enclosing, scope] }, fn, () => {
-    end()
-    // The guards that `fn` leaves behind now belong to its caller.
-    if (isInUse(scope)) scope.onEnd ??= useInnermost(enclosing)
+  const scopes = [...(outer?.scopes.filter(({ isOpen }) => isOpen) ?? []), scope]
+  return contexts.run({ owner: outer?.owner ?? { id: newOwner(), uses: new Set() }, scopes }, fn, () => {
+    scope.isOpen = false
   })
 }
 
@@ -79,31 +79,23 @@ export function withOwner<T>(fn: (end: () => void) => T): T {
  * @internal
  */
 export function retainOwner(): (() => void) | undefined {
-  return useInnermost(owners.getStore()?.scopes)
+  const context = ownedContext()
+  if (!context) return undefined
+  const use = { context }
+  context.owner.uses.add(use)
+  return () => context.owner.uses.delete(use)
 }
 
-function useInnermost(scopes: readonly Scope[] | undefined): (() => void) | undefined {
-  const scope = scopes?.findLast(isInUse)
-  return scope && use(scope)
+/** Returns the current context, unless its owner has ended for it. */
+function ownedContext(): Context | undefined {
+  const context = contexts.getStore()
+  if (!context || isInOpenScope(context)) return context
+  for (const use of context.owner.uses) if (!isInOpenScope(use.context)) return context
+  return undefined
 }
 
-/** Adds a use, and returns an idempotent function that removes it. */
-function use(scope: Scope): () => void {
-  let isUsed = true
-  scope.uses++
-  return () => {
-    if (isUsed && --scope.uses === 0) scope.onEnd?.()
-    isUsed = false
-  }
-}
-
-function isInUse(scope: Scope): boolean {
-  return scope.uses > 0
-}
-
-function liveOwner(): Owner | undefined {
-  const owner = owners.getStore()
-  return owner?.scopes.some(isInUse) ? owner : undefined
+function isInOpenScope({ scopes }: Context): boolean {
+  return scopes.some(({ isOpen }) => isOpen)
 }
 
 /**
@@ -112,7 +104,7 @@ function liveOwner(): Owner | undefined {
  * @internal
  */
 export function beganInOwner(): boolean {
-  return owners.getStore() !== undefined
+  return contexts.getStore() !== undefined
 }
 
 /**
@@ -121,7 +113,7 @@ export function beganInOwner(): boolean {
  * @internal
  */
 export function currentOwner(): number | undefined {
-  return liveOwner()?.id
+  return ownedContext()?.owner.id
 }
 
 /**

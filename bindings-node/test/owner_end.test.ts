@@ -83,6 +83,17 @@ for (const [name, make] of Object.entries(LOCKS)) {
     assert.equal(await task, true)
   })
 
+  scenario(`a guard of ${name} that a helper returns after run has ended keeps the owner`, async ({ client }) => {
+    const { setup, lock } = locks(await client())
+    const work = async () => {
+      await using _outer = await lock.run(() => lock.acquire())
+      await using inner = await lock.tryAcquire()
+      return inner !== null
+    }
+    const [task] = await setup.run(() => [work()])
+    assert.equal(await task, true)
+  })
+
   scenario(`a guard of ${name} inside a handler's run does not pass the owner on`, async ({ client }) => {
     const { setup, lock } = locks(await client())
     const rival = await lock.acquire()
