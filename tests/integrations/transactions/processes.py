@@ -15,11 +15,17 @@ from typing import Any
 
 ROOT = Path(__file__).parents[3]
 PATIENCE = 120
+_given_ports: set[int] = set()
 
 
 def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
+    """Never returns a port twice, because the server that got it first may not have bound it yet."""
+    while True:
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            port = listener.getsockname()[1]
+        if port not in _given_ports:
+            _given_ports.add(port)
+            return port
 
 
 @contextmanager
