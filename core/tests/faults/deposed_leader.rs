@@ -1,7 +1,7 @@
 //! A leader that was paused and replaced, and wakes up. Until it notices, it answers reads and `sync` from what it has, which
 //! lacks everything that was acknowledged meanwhile.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use crate::support::TIMEOUT;
 use zkcoord::{Client, Lookup, MissGuard, Op, State, Versioned, WindowCounter};
@@ -184,7 +184,7 @@ fn lose_replies_before_deposed_leaders(trio: &Trio, rounds: usize) -> usize {
         assert!(eventually(TIMEOUT, is_back));
         assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Connected));
         on_others(&|proxy| proxy.hold_replies(true));
-        let mut adding = start(counter.add(1));
+        let (started, mut adding) = (Instant::now(), start(counter.add(1)));
         let observer = Observer::connect(&trio.hosts_without(leader)).unwrap();
         let value = || {
             let (data, _) = observer.data(&format!("/lost-{round}")).unwrap().unwrap();
@@ -204,8 +204,10 @@ fn lose_replies_before_deposed_leaders(trio: &Trio, rounds: usize) -> usize {
         asked += usize::from(frames.iter().any(is_asked));
         on_others(&|proxy| proxy.hold_replies(false));
         on_others(&|proxy| proxy.refuse(false));
-        let outcome = adding.wait_for(TIMEOUT).unwrap().map_err(|error| error.code());
+        let restored = started.elapsed();
+        let outcome = adding.wait_for(TIMEOUT).unwrap().map_err(|error| error.to_string());
         eprintln!("round {round}: add returned {outcome:?}, the node holds {}", value());
+        eprintln!("the faults ended after {restored:?}, and the add after {:?}", started.elapsed());
         wrong += usize::from(outcome != Ok(2) || value() != 2);
     }
     eprintln!("{asked} of {rounds} clients asked the old leader");
