@@ -2,7 +2,7 @@
 # Runs the suites of some targets from one debug build, and prints one line over all of them at the end: "N passed, M failed".
 #
 #     .ci/test.sh test     the quick tests of behaviour, in all languages, against real servers
-#     .ci/test.sh check    the rest of the gate: slow tests, linters, types, documents, the simulator, the first and the last release
+#     .ci/test.sh check    the rest of the gate: slow tests, linters, types, documents, the simulator, the last release
 #     .ci/test.sh gate     both, in one queue
 #     .ci/test.sh full [PART]...
 #                          the gate in its long form, and more; the functions full_PART below are the parts
@@ -54,7 +54,7 @@ full_searches() {
     suites 2 simulation fuzz threads grid "simulation compare"
 }
 
-full_releases() { suites 1 releases "releases tests" "releases rust_tests" "releases languages"; }
+full_releases() { suites 1 releases; }
 
 full_servers() {
     suites 1 "${matrix_versions[@]/#/matrix }"

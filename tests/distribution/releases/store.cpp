@@ -37,12 +37,9 @@ int main() {
         misses.load(key, [](const std::string &) { return std::optional<int>(); });
     }
 
-#if __has_include(<zkcoord/once.hpp>)
     client.once("/daily", OnceOptions().every(24h)).run([](Guard &) {});
     client.once("/keyed", OnceOptions().key("a")).run([](Guard &) {});
-#endif
 
-#if __has_include(<zkcoord/shards.hpp>)
     auto scheduled = client.once("/scheduled", OnceOptions().schedule("30 2 1 * *").tz("Europe/Berlin"));
     // A turn that ends without a success has failed.
     (void)scheduled.begin();
@@ -52,9 +49,7 @@ int main() {
     const auto member = client.group("/group").join("member", "its data");
     auto worker = client.shards("/shards", 2).worker();
     const std::optional<Shard> shards[] = {worker.next(), worker.next()};
-#endif
 
-#if ZKCOORD_VERSION_MAJOR > 0 || ZKCOORD_VERSION_MINOR > 1 || ZKCOORD_VERSION_PATCH >= 5
     auto given_up = client.once("/given-up", OnceOptions().every(24h).attempts(1));
     given_up.begin(30s).guard().release();
     // The next call stores the time of the failure.
@@ -65,12 +60,11 @@ int main() {
     controlled.pause();
     controlled.trigger();
 
-    // From 0.1.6, a triggered run that has failed leaves record.retries.
+    // A triggered run that has failed leaves record.retries.
     auto retried = client.once("/retried", OnceOptions().every(24h));
     retried.run([](Guard &) {}, 30s);
     retried.trigger();
     retried.begin(30s).guard().release();
-#endif
 
     const Guard held[] = {
         client.mutex("/mutex").acquire(),

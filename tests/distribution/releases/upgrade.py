@@ -69,7 +69,6 @@ with zkcoord.connect(HOSTS) as client:
         assert float(released(f"{their_tokens}.check(timeout=30).retry_after")) > 7000, "a pause is ignored"
         with client.mutex("/lock"):
             assert released("client.mutex('/lock').try_acquire(timeout=30)") == "None"
-        # A fixture cannot hold a placeholder, which only its stat tells from an empty value.
         released("client.mutex('/order/lock').acquire().release()")
         for path in ("/lock", "/order/lock"):
             value, theirs = client.value(path), f"client.value({path!r})"

@@ -18,10 +18,9 @@ from zkcoord_testkit import Kit, ZooKeeper
 
 TIMEOUT = 90
 PERIOD = 15
-# From the fourth stop on, a replica of 0.1.6 uses an attempt, so five of them could give the job up by themselves.
 REPLICAS = 4
 PREAMBLE = "import sys, zkcoord\nclient = zkcoord.connect(sys.argv[1], session_timeout=30)\n"
-# Logs the scheduled time from the record, because 0.1.4 has no `guard.due`. A run hangs while the file `hang` exists.
+# Logs the scheduled time from the record. A run hangs while the file `hang` exists.
 REPLICA = f"""
 import os, signal, time
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(0))
@@ -32,8 +31,7 @@ def work(guard):
         time.sleep(0.1)
     with open("log", "a") as log:
         print(due, zkcoord.__version__, file=log)
-options = dict(attempts=3) if hasattr(zkcoord.Once, "pause") else dict()
-client.once("/served", schedule="*/{PERIOD} * * * * *", **options).serve(work)
+client.once("/served", schedule="*/{PERIOD} * * * * *", attempts=3).serve(work)
 """
 # A run announces its process, and lasts until the file `finish` exists.
 LONG_JOB = """
