@@ -44,7 +44,7 @@ fn a_misspelled_chroot_gets_no_lock_that_is_held_and_its_root_can_be_reached_on_
         let error = Client::connect(format!("{server}{odd}")).wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::InvalidArgument, "{error}");
         assert!(error.message().contains(&format!("{server}{root}\". ")), "{error}");
-        assert!(error.message().contains(&format!("below {odd:?}")), "{error}");
+        assert!(error.message().contains(&format!("the root {odd:?}")), "{error}");
         assert!(sandbox.observer.exists(&odd).unwrap().is_none());
 
         sandbox.observer.create_all(&odd).unwrap();

@@ -45,7 +45,7 @@ def addresses(hosts: str) -> list[tuple[str, int]]:
     """Returns the servers of a connect string, like ``zk1:2181,[::1]:2182/app``."""
     if re.search(r"@[^/]*[:,]", hosts):
         return []  # credentials, perhaps with a slash, which connecting refuses
-    listed = re.sub(r"[\w+]+://", "", hosts).partition("/")[0]
+    listed = re.sub(r"[\w+]+://", "", hosts).partition("/")[0].replace("?backup=", ",")
     plain = [re.fullmatch(rf"\s*{_HOST}(?::(\d{{1,5}}))?\s*", part) for part in listed.split(",")]
     # Of a list that was pasted with quotes or other separators, only the servers with a port are certain.
     before_settings = re.split(r"[?#&]|[;,\s][\w.-]+=", listed)[0]

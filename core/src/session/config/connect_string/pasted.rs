@@ -8,15 +8,11 @@ use super::{Scheme, split_chroot, split_server};
 /// Rewrites `hosts` into the form `host:port,host:port/chroot`. Ambiguous parts are left unchanged.
 pub(super) fn normalize(hosts: &str) -> String {
     let line = without_line_end(strip_setting_name(hosts.trim_start_matches(is_blank)));
-    // Keep the quotes around a string with several servers and a chroot, because removing them would change the chroot. In
-    // `"a,b/app"` the opening quote only breaks the name `a`, so a client could connect to `b` and use the chroot `/app"`.
-    let keeps_root = |inner: &&str| {
-        let (listed, _) = split_chroot(inner);
-        listed.len() == inner.len() || !listed.contains(',')
-    };
-    let line = unquoted(line.trim_end()).filter(keeps_root).unwrap_or(line);
+    let line = unquoted(line.trim_end()).unwrap_or(line);
     let (listed, chroot) = line.split_at(split_chroot(line).0.len());
     let listed = listed.replace("\\:", ":").replace('\u{ff1a}', ":");
+    // Dubbo lists all servers but the first as a setting.
+    let listed = listed.replacen("?backup=", ",", 1);
     let listed = without_brackets(listed.trim_matches(is_blank));
     if let Some(servers) = expand_hbase_cluster_key(listed).filter(|_| !chroot.is_empty()) {
         return servers + chroot;
@@ -148,7 +144,10 @@ mod tests {
             // Solr.
             ("-DzkHost=a:1,b:2/solr", "a:1,b:2/solr"),
             ("ZK_HOST=\"a:1,b:2\"", "a:1,b:2"),
+            ("ZK_HOST=\"a:1,b:2/solr\"\n", "a:1,b:2/solr"),
+            ("\"a:1,b:2/\"", "a:1,b:2"),
             // Mesos and Dubbo.
+            ("zookeeper://a:1?backup=b:2,c:3", "a:1,b:2,c:3"),
             ("zk://a:1,b:2/mesos", "a:1,b:2/mesos"),
             ("zookeeper://a:1", "a:1"),
             // An unexpanded variable is tolerated as long as another server is valid.
@@ -175,9 +174,6 @@ mod tests {
             ("a 2181", "a port by a colon"),
             ("\"a:1", "quote"),
             ("a:1\"", "quote"),
-            ("\"a:1,b:2/app\"", "quote"),
-            ("\"a:1,b:2/\"", "quote"),
-            ("ZK_HOST=\"a:1,b:2/solr\"", "quote"),
             ("${ZK_HOSTS}", "not expanded"),
             ("a:$PORT", "not expanded"),
             ("{{ hosts }}", "not expanded"),
@@ -185,7 +181,7 @@ mod tests {
             ("server.1=a:2888:3888;2181", "clientPort"),
             ("a:2888:3888", "more than one port"),
             ("<node><host>a</host><port>1</port></node>", "XML"),
-            ("zookeeper://a:1?backup=b:2", "settings"),
+            ("zookeeper://a:1?backup=b:2&password=s3cret", "settings"),
             ("password=s3cret", "settings"),
             ("a:1/app//", "empty component"),
         ];

@@ -3,8 +3,8 @@
 //! The chroot is everything from the first slash on, and ZooKeeper allows nearly every character in a path. So `zk1/app,zk2/app`
 //! means one server with the chroot `/app,zk2/app`. A client that used it would not see the locks of clients that use `/app`.
 //!
-//! A likely typo is rejected rather than corrected. Processes that run an older release use the mistyped chroot literally, so a
-//! correction would let an old and a new process hold the same lock during an upgrade.
+//! A likely typo is rejected rather than corrected. Other programs may use the mistyped chroot literally, so a correction
+//! would let one of them and this client hold the same lock.
 
 use super::secrets::without_credentials;
 use super::{LITERAL_CHROOT_SUFFIX, split_server};
@@ -63,13 +63,8 @@ pub(super) fn explain_chroot_typo(listed: &str, chroot: &str) -> Option<String> 
         "the chroot has {}; write one chroot after the last server and nothing after it, as in {right:?}",
         stray.description()
     );
-    // Warn about existing data only if the mistyped chroot is a valid path. No release accepts an invalid path, so none has
-    // data there.
     if ZnodePath::parse("chroot", chroot).is_ok() {
-        advice += &format!(
-            ". Earlier versions took all from the first \"/\" on as the root, so their locks and data are below {root:?}: stop \
-             them before the spelling changes, or append {LITERAL_CHROOT_SUFFIX:?} to hosts to stay in that root"
-        );
+        advice += &format!(". If you do mean the root {root:?}, append {LITERAL_CHROOT_SUFFIX:?} to hosts");
     }
     Some(advice)
 }
@@ -204,7 +199,6 @@ mod tests {
             ("a:1/my app ", "a:1/my app"),
             ("a:1/env=prod,", "a:1/env=prod"),
             ("a:1/ ", "a:1"),
-            ("\"a:1,b:2/app\"", "a:1,b:2/app"),
             ("(a:1,b:2/app)", "a:1,b:2/app"),
             ("a:1/${APP}", "a:1/app"),
             ("a:1/$APP", "a:1/app"),
@@ -225,13 +219,13 @@ mod tests {
             let (message, odd) = (refusal(&hosts), root(&format!("{hosts}/.")));
             assert!(hosts.ends_with(&odd), "{hosts}: {odd}");
             assert!(message.contains(&format!("as in {right:?}")), "{message}");
-            assert!(message.contains(&format!("below {odd:?}")), "{message}");
+            assert!(message.contains(&format!("the root {odd:?}")), "{message}");
             assert!(ConnectString::parse(right, false).is_ok(), "{right}");
         }
     }
 
     #[test]
-    fn a_spelling_that_never_led_to_a_root_names_none() {
+    fn a_spelling_that_is_no_valid_path_is_not_offered_as_a_root() {
         let message = refusal("a/app/,b/app/");
         assert!(message.ends_with("as in \"a,b/app\""), "{message}");
     }
@@ -254,6 +248,7 @@ mod tests {
             assert_eq!(root(&format!("zk1:2181{name}")), name);
         }
         assert_eq!(root("zk1/my app"), "/my app");
+        assert_eq!(root("\"a:1,b:2/app\"/."), "/app\"");
     }
 
     #[test]
