@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 from conftest import REFUSING, Sandbox
+from zkcoord import InvalidArgument
 from zkcoord.cli import secret
 from zkcoord.cli.options import duration
 from zkcoord_command import call
@@ -72,11 +73,18 @@ def test_a_misplaced_password_is_not_shown(sandbox: Sandbox, arguments: list[str
     assert (ran.code, "s3cret" in ran.out + ran.err) == (64, False), ran
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 @pytest.mark.parametrize("form", ["{}", "{}\r\n", "{}\r", "{}\n \t\n\n", "\r\n{}\r\n\r\n"])
 def test_a_secret_file_may_have_blank_lines(tmp_path: Path, form: str, encoding: str) -> None:
     (file := tmp_path / "secret").write_bytes(form.format("sé cret ").encode(encoding))
     assert secret.read("--auth", f"@{file}") == "sé cret ".encode()
+
+
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
+def test_a_secret_file_in_utf_16_is_refused_by_name(tmp_path: Path, encoding: str) -> None:
+    (file := tmp_path / "secret").write_text("digest:a:s3cret", encoding)
+    with pytest.raises(InvalidArgument, match="UTF-16 does; save it as UTF-8"):
+        secret.read("--auth", f"@{file}")
 
 
 @pytest.mark.parametrize("option", ["--auth", "--sasl", "--tls-key-password"])

@@ -56,7 +56,7 @@ fn files_that_openssl_or_java_accept_connect() {
         ("one file for both", key("both.pem").cert(file("both.pem"))),
         ("a password with its line end", key("aes.key").key_password(format!("{PASSWORD}\r\n"))),
     ];
-    for form in ["bom", "crlf", "indented", "blanks", "escaped", "utf16"] {
+    for form in ["bom", "crlf", "indented", "blanks", "escaped"] {
         let saved = |name| file(&format!("{form}-{name}"));
         cases.push((
             form,
@@ -123,6 +123,9 @@ fn other_files_are_refused_with_their_cause() {
         (ca("cut-server.pem"), "line 1 is damaged or cut off"),
         (ca("commented-server.pem"), "other text"),
         (ca("commented-line.pem"), "other text"),
+        (ca("utf16-server.pem"), "UTF-16; save it as UTF-8"),
+        (ca("bundle-utf16.pem"), "UTF-16; save it as UTF-8"),
+        (key("utf16-client.key"), "UTF-16; save it as UTF-8"),
         (ca("client.key"), "swapped"),
         (cert("escaped-client.key"), "swapped"),
         (cert("request.pem"), "request"),

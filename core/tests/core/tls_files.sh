@@ -37,6 +37,7 @@ for name in server.pem client.pem client.key; do
 done
 cat bom-server.pem other.pem >bundle-first.pem
 cat other.pem bom-server.pem >bundle-last.pem
+cat server.pem utf16-client.pem >bundle-utf16.pem
 {
     printf %s "$(cat other.pem)"
     cat server.pem

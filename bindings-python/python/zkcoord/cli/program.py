@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import codecs
+import errno
 import os
 import shutil
 from contextlib import suppress
@@ -39,10 +39,8 @@ def failure(command: str, error: OSError) -> CannotRun:
     """Returns the error for a command whose start has failed."""
     path = shutil.which(command)
     if not isinstance(error, FileNotFoundError):
-        is_marked = path is not None and _first_line(path).startswith(codecs.BOM_UTF8 + b"#!")
-        reason = (
-            "a byte order mark stands before its #!; save it without one" if is_marked else error.strerror
-        )
+        is_script = path is not None and error.errno == errno.ENOEXEC and _names_interpreter(path)
+        reason = "its #! line cannot be used; check for a byte order mark" if is_script else error.strerror
         return CannotRun(command, reason or "it is not executable", is_missing=False)
     if path is None:
         return CannotRun(command, "command not found", is_missing=True)
@@ -53,13 +51,14 @@ def failure(command: str, error: OSError) -> CannotRun:
 def through_shell(command: list[str]) -> list[str] | None:
     """Returns the command that runs a script without ``#!``, as execvp(3) does. ``None`` for other files."""
     path = shutil.which(command[0])
-    if (
-        path is None
-        or b"\0" in (line := _first_line(path))
-        or line.startswith((b"#!", codecs.BOM_UTF8 + b"#!"))
-    ):
+    if path is None or b"\0" in _first_line(path) or _names_interpreter(path):
         return None
     return ["/bin/sh", "--", path, *command[1:]]
+
+
+def _names_interpreter(path: str) -> bool:
+    """Returns whether the file is meant for an interpreter, so that a shell must not run it."""
+    return _first_line(path).decode("utf-8-sig", "replace").startswith("#!")
 
 
 def _missing_interpreter(path: str) -> str | None:

@@ -17,7 +17,7 @@ password, so use @FILE if the command itself calls zkcoord. A script without
 
 Every user of a machine can see a process's arguments, so pass secrets in a
 file or a variable. A secret is a single line, spaces included. Blank lines,
-CRLF, a byte order mark and UTF-16 are fine; a second line, even a comment, is
+CRLF and UTF-8's byte order mark are fine; a second line, even a comment, is
 refused.
 
 Output is coloured only on a terminal, and never with NO_COLOR.

@@ -30,13 +30,8 @@ def read(option: str, given: str) -> bytes:
     source = f"{option}: the file {path}"
     if len(content) > _MAX_BYTES:
         raise InvalidArgument(f"{source} is larger than {_MAX_BYTES} bytes")
-    if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
-        try:
-            content = content.decode("utf-16").encode()  # as Windows PowerShell writes it
-        except UnicodeError:
-            raise InvalidArgument(f"{source} is not valid UTF-16; save it as UTF-8") from None
     if b"\0" in content:
-        raise InvalidArgument(f"{source} contains a NUL byte; save it as UTF-8")
+        raise InvalidArgument(f"{source} contains a NUL byte, as UTF-16 does; save it as UTF-8")
     return _only_line(source, content.removeprefix(codecs.BOM_UTF8))
 
 

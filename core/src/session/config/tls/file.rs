@@ -35,7 +35,12 @@ impl File {
                 "is too large: certificates and keys may have at most 16 MiB",
             ));
         }
-        Ok(File { argument, path: path.to_owned(), bytes: fs::read(path).map_err(unreadable)? })
+        let bytes = fs::read(path).map_err(unreadable)?;
+        // Refuse the file even if its other blocks are readable, because a revocation list must not be skipped.
+        if memchr::memmem::find(&bytes, b"B\0E\0G\0I\0N\0").is_some() {
+            return Err(refuse(argument, path, "holds text in UTF-16; save it as UTF-8"));
+        }
+        Ok(File { argument, path: path.to_owned(), bytes })
     }
 
     pub(super) fn blocks(&self) -> Vec<Block> {

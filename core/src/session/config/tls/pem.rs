@@ -1,8 +1,8 @@
-//! Splits a file into its certificates, keys and revocation lists, however it was saved: with a byte order mark, in UTF-16, indented,
+//! Splits a file into its certificates, keys and revocation lists, however it was saved: with a byte order mark, indented,
 //! on one line, or as DER.
 //!
-//! The PEM parser of rustls is not used, because it silently skips unknown blocks, and its errors may quote part of a private
-//! key. No error message here shows a file's contents.
+//! The PEM parser of rustls is not used, because it cannot read encrypted keys, silently skips unknown blocks, and may quote part
+//! of a private key in its errors. No error message here shows a file's contents.
 
 use base64ct::{Base64, Base64Unpadded, Encoding};
 
@@ -45,7 +45,8 @@ pub(super) fn blocks(bytes: &[u8]) -> Vec<Block> {
         return vec![Block { label: label.into(), line: 1, encryption: None, der, is_commented_out: false }];
     }
     // Accept a literal `\n` as a line break, because PEM that has passed through JSON or an environment variable is often escaped.
-    let text = text(bytes).replace("\\r", " ").replace("\\n", "\r").replace('\u{feff}', "");
+    let text =
+        String::from_utf8_lossy(bytes).replace("\\r", " ").replace("\\n", "\r").replace('\u{feff}', "");
     let mut pieces = text.split(BEGIN);
     let mut before = pieces.next().unwrap_or_default();
     let (mut found, mut line) = (Vec::new(), 1);
@@ -119,16 +120,6 @@ fn label_of_der(bytes: &[u8]) -> Option<&'static str> {
         [OBJECT_IDENTIFIER, ..] => Some("PKCS7"),
         _ => None,
     }
-}
-
-/// Decodes UTF-8, or the UTF-16 that PowerShell writes.
-fn text(bytes: &[u8]) -> String {
-    let unit: fn([u8; 2]) -> u16 = match bytes {
-        [0xff, 0xfe, ..] => u16::from_le_bytes,
-        [0xfe, 0xff, ..] => u16::from_be_bytes,
-        _ => return String::from_utf8_lossy(bytes).into_owned(),
-    };
-    String::from_utf16_lossy(&bytes.as_chunks().0.iter().copied().map(unit).collect::<Vec<_>>())
 }
 
 /// Returns the header `DEK-Info` and the bytes of the text between BEGIN and END.
