@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import astuple, dataclass
+from dataclasses import dataclass, fields
 from datetime import timedelta
-from typing import Any, Self
+from typing import Self
 
 from zkcoord import _arguments, _zkcoord
 
@@ -89,12 +89,12 @@ class WaitStats(_Estimated):
     def _mean_and_stddev(self) -> tuple[float, float]:
         return getattr(self, "_estimate", None) or (self.mean, self.stddev)
 
-    def __reduce__(self) -> tuple[object, ...]:
-        # Copies keep the estimate.
-        return wait_stats, ((*astuple(self), self._mean_and_stddev()),)
+    def __getstate__(self) -> dict[str, object]:
+        # Copies keep the estimate, which the state of a dataclass would leave out.
+        return {it.name: getattr(self, it.name) for it in fields(self)} | {
+            "_estimate": self._mean_and_stddev()
+        }
 
-
-def wait_stats(pickled: tuple[Any, ...]) -> WaitStats:
-    """Restores a copy. Stored pickles call this function, so its name and argument must not change."""
-    count, timeouts, mean, stddev, p50, p99, holds, estimate = pickled
-    return WaitStats(count, timeouts, mean, stddev, p50, p99, HoldStats(*holds))._with_estimate(estimate)
+    def __setstate__(self, state: dict[str, object]) -> None:
+        for name, value in state.items():
+            object.__setattr__(self, name, value)

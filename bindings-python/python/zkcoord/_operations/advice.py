@@ -86,12 +86,11 @@ class ObjectAdvice:
 
     if not TYPE_CHECKING:
 
-        def __getattr__(self, name: str) -> NoReturn:
-            kind = type(self).__name__
-            message = f"{kind!r} object has no attribute {name!r}"
-            if advice := _ON.get(kind, {}).get(name):
-                message += f": use {advice}"
-            raise AttributeError(message, name=name, obj=self)
+        def __init_subclass__(cls) -> None:
+            super().__init_subclass__()
+            # Only where there is advice, because a __getattr__ slows down the access to every attribute.
+            if cls.__name__ in _ON and not hasattr(cls, "__getattr__"):
+                cls.__getattr__ = _missing_attribute
 
         def __new__(cls, *made_from: object, **_: object) -> object:
             first = made_from[0] if made_from else ""
@@ -104,6 +103,14 @@ class ObjectAdvice:
                     message += f"; to replace kazoo's {cls.__name__}, use client.{advice}"
                 raise TypeError(message)
             return super().__new__(cls)
+
+
+def _missing_attribute(self: object, name: str) -> NoReturn:
+    kind = type(self).__name__
+    message = f"{kind!r} object has no attribute {name!r}"
+    if advice := _ON.get(kind, {}).get(name):
+        message += f": use {advice}"
+    raise AttributeError(message, name=name, obj=self)
 
 
 class LockAdvice:
