@@ -44,7 +44,7 @@ else()
   set(system_libraries util rt pthread m dl)
   # Programs load it by its SONAME.
   file(STRINGS ffi/build.rs soname REGEX "-soname,")
-  string(REGEX MATCH "libzkcoord[.]so[.][0-9]+" soname "${soname}")
+  string(REGEX MATCH "libzkcoord[.]so[.][0-9.]+" soname "${soname}")
   list(APPEND build COMMAND "${CMAKE_COMMAND}" -E create_symlink libzkcoord.so "${folder}/release/${soname}")
   set_target_properties(zkcoord::zkcoord PROPERTIES IMPORTED_SONAME "${soname}")
 endif()

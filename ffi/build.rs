@@ -10,8 +10,8 @@ fn main() {
         println!("cargo:rustc-cdylib-link-arg=-Wl,-install_name,@rpath/libzkcoord.dylib");
     }
     if env::var("CARGO_CFG_TARGET_OS").as_deref() == Ok("linux") {
-        // The number is increased only by an incompatible change; it stays 0 until 1.0.
-        println!("cargo:rustc-cdylib-link-arg=-Wl,-soname,libzkcoord.so.0");
+        // The version that last broke compiled programs. ffi/abi/check.sh compares the releases that share it.
+        println!("cargo:rustc-cdylib-link-arg=-Wl,-soname,libzkcoord.so.0.2");
         // The library owns threads, so it must never be unloaded.
         println!("cargo:rustc-cdylib-link-arg=-Wl,-z,nodelete");
         // The linker would export the bounds of the section in which SASL mechanisms are registered.

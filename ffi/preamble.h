@@ -38,8 +38,8 @@
  *            use of `user_data`, even if the callback is never called or its registration fails. `destroy` may be NULL.
  *            Before you free what a callback uses, end it with zkcoord_subscription_wait(), or wait for its operation
  *            with zkcoord_op_wait(). `*subscription` is set before the first call; free it with
- *            zkcoord_subscription_free(). With NULL as `subscription`, or without that parameter, a callback can still
- *            run after its object is freed, so it must own what it uses until `destroy`.
+ *            zkcoord_subscription_free(). With NULL as `subscription`, a callback can still run after its object is
+ *            freed, so it must own what it uses until `destroy`.
  * Signals    The threads of zkcoord block all signals but faults and SIGPROF. A callback runs with the program's mask,
  *            which child processes inherit, so block the signals that you wait for before you first connect.
  * Async      zkcoord_x_async() starts the same operation as zkcoord_x() and does not block. If it returns

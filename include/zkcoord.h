@@ -41,8 +41,8 @@
  *            use of `user_data`, even if the callback is never called or its registration fails. `destroy` may be NULL.
  *            Before you free what a callback uses, end it with zkcoord_subscription_wait(), or wait for its operation
  *            with zkcoord_op_wait(). `*subscription` is set before the first call; free it with
- *            zkcoord_subscription_free(). With NULL as `subscription`, or without that parameter, a callback can still
- *            run after its object is freed, so it must own what it uses until `destroy`.
+ *            zkcoord_subscription_free(). With NULL as `subscription`, a callback can still run after its object is
+ *            freed, so it must own what it uses until `destroy`.
  * Signals    The threads of zkcoord block all signals but faults and SIGPROF. A callback runs with the program's mask,
  *            which child processes inherit, so block the signals that you wait for before you first connect.
  * Async      zkcoord_x_async() starts the same operation as zkcoord_x() and does not block. If it returns
@@ -89,10 +89,10 @@
 #include <stdint.h>
 
 /** The version of this header. zkcoord_version() returns that of the library. */
-#define ZKCOORD_VERSION "0.1.7"
+#define ZKCOORD_VERSION "0.2.0"
 #define ZKCOORD_VERSION_MAJOR 0
-#define ZKCOORD_VERSION_MINOR 1
-#define ZKCOORD_VERSION_PATCH 7
+#define ZKCOORD_VERSION_MINOR 2
+#define ZKCOORD_VERSION_PATCH 0
 
 /** For zkcoord_mutex_options_set_owner(): every call is a new owner, so tasks that share a thread exclude each other. */
 #define ZKCOORD_OWNER_EACH_CALL (-2)
@@ -373,28 +373,17 @@ typedef void (*zkcoord_log_fn)(zkcoord_log_level level, const char *message, voi
 
 /**
  * Sets the callback that receives the log lines of all clients in the process, down to `level`, a zkcoord_log_level:
- * with ZKCOORD_LOG_LEVEL_WARN, warnings and errors. Replaces the previous callback; initially there is none. With NULL
- * as `fn`, or with ZKCOORD_LOG_LEVEL_OFF, no callback is called any more. Lines that are already queued still go to the
- * previous callback; to end it and wait for it, use zkcoord_subscribe_log().
+ * with ZKCOORD_LOG_LEVEL_WARN, warnings and errors. Replaces the previous callback; initially there is none.
+ * ZKCOORD_LOG_LEVEL_OFF only removes the previous one, and `fn` may then be NULL.
  *
- * See "Callbacks" above for `destroy`. As `fn` runs on the callback thread, a slow `fn` delays other callbacks, but no
+ * Returns a new subscription; see "Callbacks" above. Its end turns the callback off, and neither restores an earlier one
+ * nor affects a later one. As `fn` runs on the callback thread, a slow `fn` delays other callbacks, but no
  * client. If more than 1000 lines are waiting for it, further lines are dropped, and the next line is preceded by one
  * that says how many.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `level` is not a zkcoord_log_level, and with
  * ZKCOORD_STATUS_UNSUPPORTED if the library is linked statically into a Rust program that has a subscriber of its own,
  * which then receives the log.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_set_log(int32_t level,
-                               zkcoord_log_fn fn,
-                               void *user_data,
-                               zkcoord_destroy_fn destroy,
-                               zkcoord_error **err);
-
-/**
- * Like zkcoord_set_log(), but returns a new subscription; see "Callbacks" above. `fn` must not be NULL. The end of the
- * subscription neither restores an earlier callback nor affects a later one.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_subscribe_log(int32_t level,
@@ -955,29 +944,8 @@ zkcoord_status zkcoord_sweep_options_set_empty_directories(zkcoord_sweep_options
                                                            zkcoord_error **err);
 
 /**
- * Sets a callback for the counts so far. `fn` is called at most five times a second, perhaps also when the sweep has
- * ended. See "Callbacks" above for `destroy`, which is called when the options are freed and no call uses them any more.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_sweep_options_set_on_progress(zkcoord_sweep_options *options,
-                                                     zkcoord_sweep_progress_fn fn,
-                                                     void *user_data,
-                                                     zkcoord_destroy_fn destroy,
-                                                     zkcoord_error **err);
-
-/**
- * Sets a callback for the path of each object that is deleted, or would be in a dry run. The sweep waits for `fn`.
- * `destroy` is as for zkcoord_sweep_options_set_on_progress().
- */
-ZKCOORD_API
-zkcoord_status zkcoord_sweep_options_set_on_path(zkcoord_sweep_options *options,
-                                                 zkcoord_sweep_path_fn fn,
-                                                 void *user_data,
-                                                 zkcoord_destroy_fn destroy,
-                                                 zkcoord_error **err);
-
-/**
- * Like zkcoord_sweep_options_set_on_progress(), but returns a new subscription; see "Callbacks" above.
+ * Sets a callback for the counts so far, and returns a new subscription; see "Callbacks" above. `fn` is called at most five
+ * times a second, perhaps also when the sweep has ended.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_sweep_options_subscribe_progress(zkcoord_sweep_options *options,
@@ -988,7 +956,8 @@ zkcoord_status zkcoord_sweep_options_subscribe_progress(zkcoord_sweep_options *o
                                                         zkcoord_error **err);
 
 /**
- * Like zkcoord_sweep_options_set_on_path(), but returns a new subscription; see "Callbacks" above.
+ * Sets a callback for the path of each object that is deleted, or would be in a dry run, and returns a new subscription; see
+ * "Callbacks" above. The sweep waits for `fn`.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_sweep_options_subscribe_path(zkcoord_sweep_options *options,
@@ -1324,23 +1293,11 @@ ZKCOORD_API int64_t zkcoord_guard_lease_remaining(const zkcoord_guard *guard);
 ZKCOORD_API zkcoord_status zkcoord_guard_max_hold(const zkcoord_guard *guard, int64_t limit_ms, zkcoord_error **err);
 
 /**
- * Calls `fn(user_data)` once when the lock is lost: soon, if it is lost already; never, if it is released or freed
- * first. It runs on a thread that no other callback keeps busy. May be called several times. See "Callbacks" above
- * for `destroy`, which may be NULL.
+ * Calls `fn(user_data)` once when the lock is lost: soon, if it is lost already; never, if it is released or freed first.
+ * It runs on a thread that no other callback keeps busy. May be called several times.
  *
- * `fn` can still start after the guard is freed, so it must own all that it uses. Otherwise use
- * zkcoord_guard_subscribe_lost().
- */
-ZKCOORD_API
-zkcoord_status zkcoord_guard_on_lost(const zkcoord_guard *guard,
-                                     void (*fn)(void *user_data),
-                                     void *user_data,
-                                     void (*destroy)(void *user_data),
-                                     zkcoord_error **err);
-
-/**
- * Like zkcoord_guard_on_lost(), but returns a new subscription; see "Callbacks" above. Once that has ended, `fn` no longer
- * counts as listening for the loss. The subscription does not keep the lock held.
+ * Returns a new subscription; see "Callbacks" above. Once that has ended, `fn` no longer counts as listening for the loss.
+ * The subscription does not keep the lock held.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_guard_subscribe_lost(const zkcoord_guard *guard,
@@ -1357,22 +1314,9 @@ zkcoord_status zkcoord_guard_subscribe_lost(const zkcoord_guard *guard,
 ZKCOORD_API bool zkcoord_guard_is_revoke_requested(const zkcoord_guard *guard);
 
 /**
- * Calls `fn(user_data)` once when another client asks for the release of the lock: soon, if that has happened
- * already; never, if the lock is released, freed or lost first. May be called several times. See "Callbacks" above
- * for `destroy`, which may be NULL.
- *
- * `fn` can still start after the guard is freed, so it must own all that it uses. Otherwise use
- * zkcoord_guard_subscribe_revoke().
- */
-ZKCOORD_API
-zkcoord_status zkcoord_guard_on_revoke(const zkcoord_guard *guard,
-                                       void (*fn)(void *user_data),
-                                       void *user_data,
-                                       void (*destroy)(void *user_data),
-                                       zkcoord_error **err);
-
-/**
- * Like zkcoord_guard_on_revoke(), but returns a new subscription; see "Callbacks" above.
+ * Calls `fn(user_data)` once when another client asks for the release of the lock: soon, if that has happened already;
+ * never, if the lock is released, freed or lost first. May be called several times. Returns a new subscription; see
+ * "Callbacks" above.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_guard_subscribe_revoke(const zkcoord_guard *guard,
@@ -1621,20 +1565,9 @@ zkcoord_status zkcoord_acquire_options_set_max_hold(zkcoord_acquire_options *opt
                                                     zkcoord_error **err);
 
 /**
- * Sets a callback for the position in the queue. `fn` is called when the call has to wait, and again when it learns of
- * another position. It does not poll: a call that has many before it does not learn of each step. `fn` may
- * still be called when the lock is acquired. See "Callbacks" above for `destroy`, which is called when the options are
- * freed and no call uses them any more.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_acquire_options_set_on_queued(zkcoord_acquire_options *options,
-                                                     zkcoord_position_fn fn,
-                                                     void *user_data,
-                                                     zkcoord_destroy_fn destroy,
-                                                     zkcoord_error **err);
-
-/**
- * Like zkcoord_acquire_options_set_on_queued(), but returns a new subscription; see "Callbacks" above.
+ * Sets a callback for the position in the queue, and returns a new subscription; see "Callbacks" above. `fn` is called when
+ * the call has to wait, and again when it learns of another position. It does not poll: a call that has many before it does
+ * not learn of each step. `fn` may still be called when the lock is acquired.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_acquire_options_subscribe_queued(zkcoord_acquire_options *options,

@@ -200,21 +200,13 @@ inline auto with_c_line(std::function<void(LogLevel, const std::string &)> callb
 }  // namespace detail
 
 /**
- * Sets the callback for the log of all clients of the process: it gets every line of `level` and more severe ones. It
- * replaces the callback before; LogLevel::off or an empty function only removes that. Throws Status::unsupported if the
- * library is linked statically into a program in Rust that has a log subscriber. See zkcoord_set_log(), and
- * zkcoord/async.hpp for what a callback may do.
+ * Sets the callback for the log of all clients of the process, until the subscription is destroyed: it gets every line of
+ * `level` and more severe ones. It replaces the callback before, and LogLevel::off, which needs no function, only removes that. Throws
+ * Status::unsupported if the library is linked statically into a program in Rust that has a log subscriber. See
+ * zkcoord_subscribe_log(), and zkcoord/async.hpp for what a callback may do.
  */
-inline void set_log(LogLevel level, std::function<void(LogLevel, const std::string &)> callback) {
-    if (!callback) return detail::call(zkcoord_set_log, std::int32_t(level), nullptr, nullptr, nullptr);
-    auto log = detail::with_c_line(std::move(callback));
-    detail::listen<zkcoord_log_level, const char *>(std::move(log), [&](auto fn, void *user_data, auto destroy) {
-        detail::call(zkcoord_set_log, std::int32_t(level), fn, user_data, destroy);
-    });
-}
-
-/** Like set_log(), until the subscription is destroyed. Use it if the callback does not own the logger that it writes to. */
 inline Subscription subscribe_log(LogLevel level, std::function<void(LogLevel, const std::string &)> callback) {
+    if (level == LogLevel::off) callback = [](LogLevel, const std::string &) {};
     return detail::subscribe<zkcoord_log_level, const char *>(zkcoord_subscribe_log, std::int32_t(level),
                                                               detail::with_c_line(std::move(callback)));
 }

@@ -13,7 +13,7 @@ work=$target/installed
 prefix=$work/zkcoord
 plain=$work/plain
 moved=$work/elsewhere/zkcoord
-library=$prefix/lib/libzkcoord.so.0
+library=$prefix/lib/libzkcoord.so.0.2
 
 c=("${c11[@]}" "${warnings[@]}")
 examples=(lock counter rate_limit absent_keys)
@@ -39,10 +39,10 @@ is_stripped() { ! readelf --sections --wide "$library" | grep -qE '\.(symtab|deb
 links_to() { [ "$(readlink "$prefix/lib/$1")" = "$2" ]; }
 
 check_library() {
-    count "SONAME" dynamic 'SONAME.*\[libzkcoord\.so\.0\]'
+    count "SONAME" dynamic 'SONAME.*\[libzkcoord\.so\.0\.2\]'
     count "it is never unloaded" dynamic 'FLAGS_1.*NODELETE'
-    count "libzkcoord.so" links_to libzkcoord.so libzkcoord.so.0
-    count "libzkcoord.so.0" links_to libzkcoord.so.0 "libzkcoord.so.$(version)"
+    count "libzkcoord.so" links_to libzkcoord.so libzkcoord.so.0.2
+    count "libzkcoord.so.0.2" links_to libzkcoord.so.0.2 "libzkcoord.so.$(version)"
     count "it exports its functions and nothing else" exports
     count "it is stripped" is_stripped
     echo "libzkcoord: it has $(stat --dereference --format=%s "$library") bytes" >&2
@@ -50,17 +50,16 @@ check_library() {
 
 # The ABI --------------------------------------------------------------------------------------------------------------
 
-# abi_with SED_COMMAND: runs the check with a header that the command has changed
+# abi_with SED_COMMAND: compares today's header with a copy that the command has changed
 abi_with() {
     mkdir -p "$work/changed"
     sed "$1" include/zkcoord.h >"$work/changed/zkcoord.h"
-    ! cmp -s include/zkcoord.h "$work/changed/zkcoord.h" && ffi/abi/check.sh "$work/changed" 2>"$work/log"
+    ! cmp -s include/zkcoord.h "$work/changed/zkcoord.h" && ffi/abi/check.sh "$work/changed" include 2>"$work/log"
 }
 
 check_abi() {
-    count "the ABI is that of the releases" ffi/abi/check.sh
+    count "the ABI is that of the releases with this SONAME" ffi/abi/check.sh
     count "a removed function breaks the ABI" no abi_with '/^ZKCOORD_API .*zkcoord_guard_token(/d'
-    count "so does one that a later release added" no abi_with 's/zkcoord_once_forget(/zkcoord_once_reset(/'
     count "another type breaks the ABI" no abi_with '/zkcoord_guard_token(/s/^ZKCOORD_API uint64_t/ZKCOORD_API int32_t/'
     count "another number breaks the ABI" no abi_with 's/ZKCOORD_STATUS_CLOSED = 14/ZKCOORD_STATUS_CLOSED = 41/'
     count "a new function does not" abi_with 's/^ZKCOORD_API uint64_t zkcoord_guard_token(/ZKCOORD_API void zkcoord_new(void);\n&/'
@@ -70,7 +69,7 @@ check_abi() {
 
 version() { sed -n 's/^#define ZKCOORD_VERSION "\(.*\)"$/\1/p' include/zkcoord.h; }
 config() { PKG_CONFIG_PATH=$root/lib/pkgconfig pkg-config "$@" zkcoord; }
-needs_library() { readelf --dynamic --wide "$1" | grep -q 'NEEDED.*\[libzkcoord\.so\.0\]'; }
+needs_library() { readelf --dynamic --wide "$1" | grep -q 'NEEDED.*\[libzkcoord\.so\.0\.2\]'; }
 
 # with_pkg_config PROGRAM EXAMPLE [--static]: compiles it, with the flags in the order of a usual makefile
 with_pkg_config() {

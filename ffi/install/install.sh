@@ -33,7 +33,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 target=${CARGO_TARGET_DIR:-target}
 built=${BUILT:-$target/${CARGO_BUILD_TARGET:+$CARGO_BUILD_TARGET/}library}
 version=$(sed -n 's/^#define ZKCOORD_VERSION "\(.*\)"$/\1/p' include/zkcoord.h)
-soname=$(sed -n 's/.*-soname,\(libzkcoord\.so\.[0-9]*\).*/\1/p' ffi/build.rs)
+soname=$(sed -n 's/.*-soname,\(libzkcoord\.so\.[0-9.]*\).*/\1/p' ffi/build.rs)
 shared=libzkcoord.so.$version
 server=zkcoord-memory-server
 

@@ -5,8 +5,6 @@ use std::ffi::{CString, c_char, c_void};
 use zkcoord_core::log::{self, Level};
 use zkcoord_core::{Error, Subscription};
 
-use crate::boundary::run;
-use crate::callback::UserData;
 use crate::error::zkcoord_error;
 use crate::op::zkcoord_destroy_fn;
 use crate::status::zkcoord_status;
@@ -34,42 +32,17 @@ pub type zkcoord_log_fn =
     Option<unsafe extern "C" fn(level: zkcoord_log_level, message: *const c_char, user_data: *mut c_void)>;
 
 /// Sets the callback that receives the log lines of all clients in the process, down to `level`, a zkcoord_log_level:
-/// with ZKCOORD_LOG_LEVEL_WARN, warnings and errors. Replaces the previous callback; initially there is none. With NULL
-/// as `fn`, or with ZKCOORD_LOG_LEVEL_OFF, no callback is called any more. Lines that are already queued still go to the
-/// previous callback; to end it and wait for it, use zkcoord_subscribe_log().
+/// with ZKCOORD_LOG_LEVEL_WARN, warnings and errors. Replaces the previous callback; initially there is none.
+/// ZKCOORD_LOG_LEVEL_OFF only removes the previous one, and `fn` may then be NULL.
 ///
-/// See "Callbacks" above for `destroy`. As `fn` runs on the callback thread, a slow `fn` delays other callbacks, but no
+/// Returns a new subscription; see "Callbacks" above. Its end turns the callback off, and neither restores an earlier one
+/// nor affects a later one. As `fn` runs on the callback thread, a slow `fn` delays other callbacks, but no
 /// client. If more than 1000 lines are waiting for it, further lines are dropped, and the next line is preceded by one
 /// that says how many.
 ///
 /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `level` is not a zkcoord_log_level, and with
 /// ZKCOORD_STATUS_UNSUPPORTED if the library is linked statically into a Rust program that has a subscriber of its own,
 /// which then receives the log.
-#[unsafe(no_mangle)]
-pub unsafe extern "C" fn zkcoord_set_log(
-    level: i32,
-    r#fn: zkcoord_log_fn,
-    user_data: *mut c_void,
-    destroy: zkcoord_destroy_fn,
-    err: *mut *mut zkcoord_error,
-) -> zkcoord_status {
-    // Before anything can fail: from here on it is destroyed in any case.
-    let user_data = UserData::new(user_data, destroy);
-    run(err, move || {
-        let level = level_from_c(level)?;
-        let (Some(level), Some(function)) = (level, r#fn) else {
-            log::unset();
-            return Ok(());
-        };
-        log::set(level, move |level, line| {
-            // SAFETY: the caller passed both, to be called like this on the callback thread.
-            unsafe { function(level.into(), owned(line).as_ptr(), user_data.pointer()) };
-        })
-    })
-}
-
-/// Like zkcoord_set_log(), but returns a new subscription; see "Callbacks" above. `fn` must not be NULL. The end of the
-/// subscription neither restores an earlier callback nor affects a later one.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn zkcoord_subscribe_log(
     level: i32,
@@ -79,8 +52,10 @@ pub unsafe extern "C" fn zkcoord_subscribe_log(
     subscription: *mut *mut zkcoord_subscription,
     err: *mut *mut zkcoord_error,
 ) -> zkcoord_status {
-    subscribe(r#fn, user_data, destroy, subscription, err, |function, listener| {
+    let function = if level == zkcoord_log_level::Off as i32 { Some(None) } else { r#fn.map(Some) };
+    subscribe(function, user_data, destroy, subscription, err, |function, listener| {
         let (subscription, callback) = Subscription::wrap(move |(level, line): (Level, CString)| {
+            let Some(function) = function else { return };
             // SAFETY: the caller passed both, to be called like this on the callback thread.
             unsafe { function(level.into(), line.as_ptr(), listener.user_data()) };
         });

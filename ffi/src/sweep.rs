@@ -4,7 +4,6 @@ use std::ffi::{CString, c_char, c_void};
 
 use zkcoord_core::{Subscription, SweepOptions, SweepReport};
 
-use crate::callback::UserData;
 use crate::client::zkcoord_client;
 use crate::error::zkcoord_error;
 use crate::exported::exported;
@@ -96,47 +95,8 @@ exported! {
     }
 }
 
-exported! {
-    /// Sets a callback for the counts so far. `fn` is called at most five times a second, perhaps also when the sweep has
-    /// ended. See "Callbacks" above for `destroy`, which is called when the options are freed and no call uses them any more.
-    fn zkcoord_sweep_options_set_on_progress(
-        options: Option<&mut zkcoord_sweep_options>,
-        r#fn: zkcoord_sweep_progress_fn,
-        user_data: *mut c_void,
-        destroy: zkcoord_destroy_fn
-    ) {
-        // Before anything can fail: from here on it is destroyed in any case.
-        let user_data = UserData::new(user_data, destroy);
-        let options = given("options", options)?;
-        let function = given("fn", r#fn)?;
-        options.0 = options.0.clone().on_progress(move |report| {
-            // SAFETY: the caller passed both, to be called like this on the callback thread.
-            unsafe { function(&zkcoord_sweep_report(report), user_data.pointer()) };
-        });
-    }
-}
-
-exported! {
-    /// Sets a callback for the path of each object that is deleted, or would be in a dry run. The sweep waits for `fn`.
-    /// `destroy` is as for zkcoord_sweep_options_set_on_progress().
-    fn zkcoord_sweep_options_set_on_path(
-        options: Option<&mut zkcoord_sweep_options>,
-        r#fn: zkcoord_sweep_path_fn,
-        user_data: *mut c_void,
-        destroy: zkcoord_destroy_fn
-    ) {
-        // First, so that it is destroyed after a failure too.
-        let user_data = UserData::new(user_data, destroy);
-        let options = given("options", options)?;
-        let function = given("fn", r#fn)?;
-        options.0 = options.0.clone().on_path(move |path| {
-            // SAFETY: the caller passed both, to be called like this on the callback thread.
-            unsafe { function(owned(path).as_ptr(), user_data.pointer()) };
-        });
-    }
-}
-
-/// Like zkcoord_sweep_options_set_on_progress(), but returns a new subscription; see "Callbacks" above.
+/// Sets a callback for the counts so far, and returns a new subscription; see "Callbacks" above. `fn` is called at most five
+/// times a second, perhaps also when the sweep has ended.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn zkcoord_sweep_options_subscribe_progress(
     options: Option<&mut zkcoord_sweep_options>,
@@ -157,7 +117,8 @@ pub unsafe extern "C" fn zkcoord_sweep_options_subscribe_progress(
     })
 }
 
-/// Like zkcoord_sweep_options_set_on_path(), but returns a new subscription; see "Callbacks" above.
+/// Sets a callback for the path of each object that is deleted, or would be in a dry run, and returns a new subscription; see
+/// "Callbacks" above. The sweep waits for `fn`.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn zkcoord_sweep_options_subscribe_path(
     options: Option<&mut zkcoord_sweep_options>,

@@ -30,19 +30,11 @@ public:
     }
 
     /**
-     * Sets a callback for the position in the queue, where 1 is the next in line. It is called when the call has to wait, and
-     * again when it learns of another position, without polling. It may still be called when the lock is acquired. Throws
-     * Status::invalid_argument for an empty function. zkcoord/async.hpp says what a callback may do.
+     * Sets a callback for the position in the queue, where 1 is the next in line, until the subscription is destroyed. It is
+     * called when the call has to wait, and again when it learns of another position, without polling. It may still be called
+     * when the lock is acquired. Throws Status::invalid_argument for an empty function. zkcoord/async.hpp says what a callback
+     * may do.
      */
-    AcquireOptions &on_queued(std::function<void(std::int64_t)> callback) ZKCOORD_LIFETIMEBOUND {
-        detail::check_not_empty("callback", callback);
-        detail::listen<std::int64_t>(std::move(callback), [&](auto fn, void *user_data, auto destroy) {
-            set(zkcoord_acquire_options_set_on_queued, fn, user_data, destroy);
-        });
-        return *this;
-    }
-
-    /** Like on_queued(), until the subscription is destroyed. Use it if the callback does not own all that it uses. */
     Subscription subscribe_queued(std::function<void(std::int64_t)> callback) {
         return detail::subscribe<std::int64_t>(zkcoord_acquire_options_subscribe_queued, capi(), std::move(callback));
     }

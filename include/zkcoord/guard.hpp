@@ -90,25 +90,17 @@ public:
      * Calls `callback` once when the lock is lost, on a thread of zkcoord: soon, if it is lost already; never, if it is
      * released first. Throws Status::invalid_argument for an empty function. zkcoord/async.hpp says what a callback may do.
      *
-     * The callback can still start after the guard is destroyed, so it must own all that it uses. Otherwise use subscribe_lost().
-     */
-    void on_lost(std::function<void()> callback) const { listen(zkcoord_guard_on_lost, std::move(callback)); }
-
-    /**
-     * Calls `callback` once when another client asks for the lock, as with Client::request_revoke(). Never, if the lock is
-     * released or lost first. Otherwise as on_lost().
-     */
-    void on_revoke(std::function<void()> callback) const { listen(zkcoord_guard_on_revoke, std::move(callback)); }
-
-    /**
-     * Like on_lost(), until the subscription is destroyed. That waits for a call in progress, so the callback may use the objects
-     * that were declared before the subscription.
+     * Destroying the subscription ends this, and waits for a call in progress. So the callback may use the objects that were
+     * declared before the subscription.
      */
     Subscription subscribe_lost(std::function<void()> callback) const {
         return subscribe<>(zkcoord_guard_subscribe_lost, std::move(callback));
     }
 
-    /** Like on_revoke(), until the subscription is destroyed; see subscribe_lost(). */
+    /**
+     * Calls `callback` once when another client asks for the lock, as with Client::request_revoke(). Never, if the lock is
+     * released or lost first. Otherwise as subscribe_lost().
+     */
     Subscription subscribe_revoke(std::function<void()> callback) const {
         return subscribe<>(zkcoord_guard_subscribe_revoke, std::move(callback));
     }
@@ -126,7 +118,11 @@ public:
     std::stop_token lost() {
         if (!lost_) {
             auto source = std::make_shared<std::stop_source>();
-            on_lost([source] { source->request_stop(); });
+            // The callback owns all that it uses, so it needs no subscription.
+            detail::listen<>([source] { source->request_stop(); },
+                             [&](auto fn, void *user_data, auto destroy) {
+                                 call(zkcoord_guard_subscribe_lost, fn, user_data, destroy, nullptr);
+                             });
             lost_ = std::move(source);
         }
         return static_cast<std::stop_source *>(lost_.get())->get_token();
@@ -200,12 +196,6 @@ public:
 
 private:
     using AsyncHandle::AsyncHandle;
-
-    template <class Function> void listen(Function function, std::function<void()> callback) const {
-        detail::check_not_empty("callback", callback);
-        detail::listen<>(std::move(callback),
-                         [&](auto fn, void *user_data, auto destroy) { call(function, fn, user_data, destroy); });
-    }
 
     /** The std::stop_source of lost(). Untyped, so that a guard has the same layout in C++17 and C++20. */
     std::shared_ptr<void> lost_;

@@ -12,7 +12,6 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <tuple>
 #include <type_traits>
 #include <utility>
 
@@ -88,19 +87,7 @@ public:
     }
 };
 
-namespace detail {
-
-/** Returns references to the members of a JobStatus that a structured binding takes. */
-template <class T> auto tie_job_status(T &job) noexcept {
-    return std::tie(job.last_success, job.last_failure, job.duration, job.by, job.running, job.next_due, job.overdue);
-}
-
-}  // namespace detail
-
-/**
- * The past and the next run of a job. Returned by Once::status(). Times are by the clock of the ensemble's leader.
- * A structured binding takes the members up to `overdue`, so that it keeps compiling when members are added.
- */
+/** The past and the next run of a job. Returned by Once::status(). Times are by the clock of the ensemble's leader. */
 struct JobStatus {
     /** The time at which the last successful run ended. */
     std::optional<std::chrono::system_clock::time_point> last_success;
@@ -124,13 +111,6 @@ struct JobStatus {
     std::uint32_t attempts = 0;
     /** True from when the last attempt has failed until the job's next time. */
     bool given_up = false;
-
-    /** @cond */
-    template <std::size_t I, class T, class = std::enable_if_t<std::is_same_v<std::decay_t<T>, JobStatus>>>
-    friend auto &get(T &&job) noexcept {
-        return std::get<I>(detail::tie_job_status(job));
-    }
-    /** @endcond */
 };
 
 namespace detail {
@@ -374,14 +354,5 @@ private:
 };
 
 }  // namespace zkcoord
-
-/** @cond */
-template <> struct std::tuple_size<zkcoord::JobStatus> : std::integral_constant<std::size_t, 7> {};
-
-template <std::size_t I>
-struct std::tuple_element<I, zkcoord::JobStatus>
-    : std::remove_reference<decltype(std::get<I>(
-          zkcoord::detail::tie_job_status(std::declval<zkcoord::JobStatus &>())))> {};
-/** @endcond */
 
 #endif  // ZKCOORD_ONCE_HPP

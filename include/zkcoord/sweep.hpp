@@ -90,33 +90,19 @@ public:
     }
 
     /**
-     * Sets a callback for the counts so far. It is called at most five times a second, perhaps also when the sweep has ended.
-     * Throws Status::invalid_argument for an empty function. zkcoord/async.hpp says what a callback may do.
+     * Sets a callback for the counts so far, until the subscription is destroyed. It is called at most five times a second, perhaps
+     * also when the sweep has ended. Throws Status::invalid_argument for an empty function. zkcoord/async.hpp says what a callback
+     * may do.
      */
-    SweepOptions &on_progress(std::function<void(const SweepReport &)> callback) ZKCOORD_LIFETIMEBOUND {
-        auto call = with_c_report(std::move(callback));
-        detail::listen<const zkcoord_sweep_report *>(std::move(call), [&](auto fn, void *user_data, auto destroy) {
-            set(zkcoord_sweep_options_set_on_progress, fn, user_data, destroy);
-        });
-        return *this;
-    }
-
-    /** Sets a callback for the path of each object that is deleted, or would be in a dry run. The sweep waits for it. */
-    SweepOptions &on_path(std::function<void(const std::string &)> callback) ZKCOORD_LIFETIMEBOUND {
-        detail::check_not_empty("callback", callback);
-        detail::listen<const char *>(std::move(callback), [&](auto fn, void *user_data, auto destroy) {
-            set(zkcoord_sweep_options_set_on_path, fn, user_data, destroy);
-        });
-        return *this;
-    }
-
-    /** Like on_progress(), until the subscription is destroyed. Use it if the callback does not own all that it uses. */
     Subscription subscribe_progress(std::function<void(const SweepReport &)> callback) {
         return detail::subscribe<const zkcoord_sweep_report *>(zkcoord_sweep_options_subscribe_progress, capi(),
                                                                with_c_report(std::move(callback)));
     }
 
-    /** Like on_path(), until the subscription is destroyed. A sweep that times out does not wait for its callback, but this does. */
+    /**
+     * Sets a callback for the path of each object that is deleted, or would be in a dry run, until the subscription is destroyed.
+     * The sweep waits for the callback, unless it times out.
+     */
     Subscription subscribe_path(std::function<void(const std::string &)> callback) {
         return detail::subscribe<const char *>(zkcoord_sweep_options_subscribe_path, capi(), std::move(callback));
     }

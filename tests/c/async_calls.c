@@ -83,7 +83,7 @@ static void options_bound_the_queue_and_the_hold(void) {
     zkcoord_acquire_options *waits = zkcoord_acquire_options_new(), *refuses = zkcoord_acquire_options_new();
     zkcoord_guard *hanging = acquire(mutex), *none = hanging;
     record seen = {0}, queued = {0};
-    OK(zkcoord_acquire_options_set_on_queued(waits, on_queued, &queued, destroy, &err));
+    OK(zkcoord_acquire_options_subscribe_queued(waits, on_queued, &queued, destroy, NULL, &err));
     OK(zkcoord_acquire_options_set_max_hold(waits, 50, &err));
     OK(zkcoord_mutex_acquire_with_options_async(theirs, -1, waits, CALLBACK(on_guard, seen)));
     zkcoord_acquire_options_free(waits); /* the call goes on to use them */

@@ -37,8 +37,8 @@ static void lose(zkcoord_guard *guard) {
 static void a_loss_is_reported_once(void) {
     record first = {0}, second = {0};
     zkcoord_guard *guard = acquire(mutex);
-    OK(zkcoord_guard_on_lost(guard, on_event, &first, destroy, &err));
-    OK(zkcoord_guard_on_lost(guard, on_event, &second, NULL, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, on_event, &first, destroy, NULL, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, on_event, &second, NULL, NULL, &err));
     lose(guard);
     EVENTUALLY(first.destroyed == 1 && second.called == 1);
     CHECK(first.called == 1);
@@ -72,11 +72,11 @@ static void a_revoke_request_is_reported_once(void) {
     record before = {0}, after = {0}, loss = {0};
     zkcoord_guard *guard = acquire(mutex);
     CHECK(!zkcoord_guard_is_revoke_requested(guard));
-    OK(zkcoord_guard_on_revoke(guard, on_event, &before, destroy, &err));
-    OK(zkcoord_guard_on_lost(guard, on_event, &loss, destroy, &err));
+    OK(zkcoord_guard_subscribe_revoke(guard, on_event, &before, destroy, NULL, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, on_event, &loss, destroy, NULL, &err));
     request_revoke(guard);
     EVENTUALLY(before.destroyed == 1);
-    OK(zkcoord_guard_on_revoke(guard, on_event, &after, destroy, &err));
+    OK(zkcoord_guard_subscribe_revoke(guard, on_event, &after, destroy, NULL, &err));
     EVENTUALLY(after.destroyed == 1);
     OK(zkcoord_guard_check(guard, &err)); /* the lock stays held: the holder decides */
     request_revoke(guard);
@@ -94,16 +94,16 @@ static void a_revoke_request_is_reported_once(void) {
 static void the_user_data_of_unrevoked_guards_is_destroyed(void) {
     record released = {0}, freed = {0}, no_guard = {0}, no_function = {0};
     zkcoord_guard *guard = acquire(mutex);
-    OK(zkcoord_guard_on_revoke(guard, on_event, &released, destroy, &err));
-    EXPECT(INVALID_ARGUMENT, zkcoord_guard_on_revoke(NULL, on_event, &no_guard, destroy, &err));
-    EXPECT(INVALID_ARGUMENT, zkcoord_guard_on_revoke(guard, NULL, &no_function, destroy, &err));
+    OK(zkcoord_guard_subscribe_revoke(guard, on_event, &released, destroy, NULL, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_guard_subscribe_revoke(NULL, on_event, &no_guard, destroy, NULL, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_guard_subscribe_revoke(guard, NULL, &no_function, destroy, NULL, &err));
     EVENTUALLY(no_guard.destroyed == 1 && no_function.destroyed == 1);
     CHECK(released.destroyed == 0);
     OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     EVENTUALLY(released.destroyed == 1);
     zkcoord_guard_free(guard);
     guard = acquire(mutex);
-    OK(zkcoord_guard_on_revoke(guard, on_event, &freed, destroy, &err));
+    OK(zkcoord_guard_subscribe_revoke(guard, on_event, &freed, destroy, NULL, &err));
     lose(guard);
     zkcoord_guard_free(guard);
     EVENTUALLY(freed.destroyed == 1);
@@ -115,7 +115,7 @@ static void the_user_data_of_unrevoked_guards_is_destroyed(void) {
 static void a_waiting_call_in_a_callback_is_refused(void) {
     record seen = {.counter = new_counter(client, "/from-callback")};
     zkcoord_guard *guard = acquire(mutex);
-    OK(zkcoord_guard_on_lost(guard, on_event, &seen, destroy, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, on_event, &seen, destroy, NULL, &err));
     lose(guard);
     EVENTUALLY(seen.destroyed == 1);
     CHECK(seen.waiting_call == ZKCOORD_STATUS_WOULD_DEADLOCK);
@@ -127,7 +127,7 @@ static void a_callback_that_is_added_after_the_loss_is_called(void) {
     record seen = {0};
     zkcoord_guard *guard = acquire(mutex);
     lose(guard);
-    OK(zkcoord_guard_on_lost(guard, on_event, &seen, destroy, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, on_event, &seen, destroy, NULL, &err));
     EVENTUALLY(seen.destroyed == 1);
     CHECK(seen.called == 1);
     zkcoord_guard_free(guard);
@@ -136,9 +136,9 @@ static void a_callback_that_is_added_after_the_loss_is_called(void) {
 static void a_release_destroys_user_data_without_a_call(void) {
     record before = {0}, after = {0};
     zkcoord_guard *guard = acquire(mutex);
-    OK(zkcoord_guard_on_lost(guard, on_event, &before, destroy, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, on_event, &before, destroy, NULL, &err));
     OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
-    OK(zkcoord_guard_on_lost(guard, on_event, &after, destroy, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, on_event, &after, destroy, NULL, &err));
     EVENTUALLY(before.destroyed == 1 && after.destroyed == 1);
     zkcoord_guard_free(guard);
     pause_ms(100);
@@ -151,9 +151,9 @@ static void a_slow_callback_does_not_delay_a_loss(void) {
     zkcoord_mutex *other_mutex = NULL;
     OK(zkcoord_mutex_new(client, "/other", &other_mutex, &err));
     zkcoord_guard *guard = acquire(mutex), *other = acquire(other_mutex);
-    OK(zkcoord_guard_on_revoke(guard, be_slow, &slow, NULL, &err));
-    OK(zkcoord_guard_on_lost(guard, be_slow, &slow_loss, NULL, &err));
-    OK(zkcoord_guard_on_lost(other, on_event, &loss, destroy, &err));
+    OK(zkcoord_guard_subscribe_revoke(guard, be_slow, &slow, NULL, NULL, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, be_slow, &slow_loss, NULL, NULL, &err));
+    OK(zkcoord_guard_subscribe_lost(other, on_event, &loss, destroy, NULL, &err));
     request_revoke(guard);
     EVENTUALLY(slow.called == 1);
     lose(guard);
@@ -171,7 +171,8 @@ static void a_free_destroys_user_data_without_a_call(void) {
     static record seen[CALLBACKS];
     int destroyed = 0, called = 0;
     zkcoord_guard *guard = acquire(mutex);
-    for (int i = 0; i < CALLBACKS; i++) OK(zkcoord_guard_on_lost(guard, on_event, &seen[i], destroy, &err));
+    for (int i = 0; i < CALLBACKS; i++)
+        OK(zkcoord_guard_subscribe_lost(guard, on_event, &seen[i], destroy, NULL, &err));
     zkcoord_guard_free(guard);
     EVENTUALLY(seen[CALLBACKS - 1].destroyed == 1);
     pause_ms(100);
@@ -182,8 +183,8 @@ static void a_free_destroys_user_data_without_a_call(void) {
 static void a_failed_registration_destroys_its_user_data(void) {
     record no_guard = {0}, no_function = {0};
     zkcoord_guard *guard = acquire(mutex);
-    EXPECT(INVALID_ARGUMENT, zkcoord_guard_on_lost(NULL, on_event, &no_guard, destroy, &err));
-    EXPECT(INVALID_ARGUMENT, zkcoord_guard_on_lost(guard, NULL, &no_function, destroy, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_guard_subscribe_lost(NULL, on_event, &no_guard, destroy, NULL, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_guard_subscribe_lost(guard, NULL, &no_function, destroy, NULL, &err));
     EVENTUALLY(no_guard.destroyed == 1 && no_function.destroyed == 1);
     zkcoord_guard_free(guard);
     pause_ms(100);
@@ -196,7 +197,7 @@ static void a_close_reports_the_loss_to_guards(void) {
     zkcoord_client *closing = new_client();
     zkcoord_mutex *own = new_mutex(closing, "/closing");
     zkcoord_guard *guard = acquire(own);
-    OK(zkcoord_guard_on_lost(guard, on_event, &seen, destroy, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, on_event, &seen, destroy, NULL, &err));
     OK(zkcoord_client_close(closing, TIMEOUT_MS, &err));
     EVENTUALLY(seen.destroyed == 1);
     CHECK(seen.called == 1);

@@ -4,21 +4,21 @@
 
 #include "support.h"
 
-#define LIBRARY "libzkcoord.so.0"
+#define LIBRARY "libzkcoord.so.0.2"
 #define TURNS 50
 
 /* The functions that this program looks up, because it is not linked with the library. */
-#define FUNCTIONS(USE)  \
-    USE(client_connect) \
-    USE(client_close)   \
-    USE(client_free)    \
-    USE(mutex_new)      \
-    USE(mutex_acquire)  \
-    USE(mutex_free)     \
-    USE(guard_token)    \
-    USE(guard_is_held)  \
-    USE(guard_on_lost)  \
-    USE(guard_release)  \
+#define FUNCTIONS(USE)        \
+    USE(client_connect)       \
+    USE(client_close)         \
+    USE(client_free)          \
+    USE(mutex_new)            \
+    USE(mutex_acquire)        \
+    USE(mutex_free)           \
+    USE(guard_token)          \
+    USE(guard_is_held)        \
+    USE(guard_subscribe_lost) \
+    USE(guard_release)        \
     USE(guard_free)
 #define DECLARE(name) __typeof__(zkcoord_##name) *name;
 #define LOOK_UP(name)                                      \
@@ -54,7 +54,7 @@ static holder acquire_lock(const char *path) {
     CHECK(zk.mutex_new(held.client, path, &held.mutex, NULL) == ZKCOORD_STATUS_OK);
     CHECK(zk.mutex_acquire(held.mutex, TIMEOUT_MS, &held.guard, NULL) == ZKCOORD_STATUS_OK);
     CHECK(zk.guard_token(held.guard) != 0);
-    CHECK(zk.guard_on_lost(held.guard, nothing, NULL, nothing, NULL) == ZKCOORD_STATUS_OK);
+    CHECK(zk.guard_subscribe_lost(held.guard, nothing, NULL, nothing, NULL, NULL) == ZKCOORD_STATUS_OK);
     return held;
 }
 

@@ -148,23 +148,23 @@ static void lose_a_lock(void) {
 
 static void the_log_is_filtered_by_level(void) {
     record errors = {0}, all = {0}, off = {0}, none = {0}, refused = {0};
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_ERROR, on_line, &errors, destroy, &err));
+    OK(zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_ERROR, on_line, &errors, destroy, NULL, &err));
     lose_a_lock();
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_DEBUG, on_line, &all, destroy, &err));
+    OK(zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_DEBUG, on_line, &all, destroy, NULL, &err));
     EVENTUALLY(errors.destroyed == 1);
     CHECK(errors.called == 0);
     lose_a_lock();
     EVENTUALLY(all.called == 1);
     CHECK(all.level == ZKCOORD_LOG_LEVEL_WARN && strstr(all.text, "/lost/") != NULL && strchr(all.text, '\n') == NULL);
-    EXPECT(INVALID_ARGUMENT, zkcoord_set_log(5, on_line, &refused, destroy, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_subscribe_log(5, on_line, &refused, destroy, NULL, &err));
     CHECK(message_has("level \"5\""));
-    EXPECT(INVALID_ARGUMENT, zkcoord_set_log(-1, on_line, &refused, destroy, &err));
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_OFF, on_line, &off, destroy, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_subscribe_log(-1, on_line, &refused, destroy, NULL, &err));
+    OK(zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_OFF, on_line, &off, destroy, NULL, &err));
     lose_a_lock();
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_DEBUG, NULL, &none, destroy, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_DEBUG, NULL, &none, destroy, NULL, &err));
     EVENTUALLY(all.destroyed == 1 && off.destroyed == 1 && none.destroyed == 1 && refused.destroyed == 2);
     CHECK(all.called == 1 && off.called == 0 && refused.called == 0 && !all.called_after_destroy);
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_OFF, NULL, NULL, NULL, &err));
+    OK(zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_OFF, NULL, NULL, NULL, NULL, &err));
 }
 
 int main(void) {

@@ -122,8 +122,8 @@ static void use_everything(void) {
     CHECK(zkcoord_guard_token_count(guard) == 1 && zkcoord_guard_token_at(guard, 0) == zkcoord_guard_token(guard));
     EXPECT(FORKED, zkcoord_mutex_new(client, "/new", &made, &err));
     CHECK(made == NULL);
-    EXPECT(FORKED, zkcoord_guard_on_lost(guard, nothing, NULL, destroy, &err));
-    EXPECT(FORKED, zkcoord_guard_on_revoke(guard, nothing, NULL, destroy, &err));
+    EXPECT(FORKED, zkcoord_guard_subscribe_lost(guard, nothing, NULL, destroy, NULL, &err));
+    EXPECT(FORKED, zkcoord_guard_subscribe_revoke(guard, nothing, NULL, destroy, NULL, &err));
     EVENTUALLY(destroyed == 2);
 }
 
@@ -211,8 +211,8 @@ int main(void) {
     OK(zkcoord_miss_guard_begin(misses, (const uint8_t *)"key", 3, TIMEOUT_MS, &other_turn, &err));
     OK(zkcoord_rw_lock_new(client, "/fork-rw", &rw_lock, &err));
     OK(zkcoord_multi_mutex_new(client, (const char *const[]){"/fork-1", "/fork-2"}, 2, &multi, &err));
-    OK(zkcoord_guard_on_lost(guard, nothing, NULL, NULL, &err));
-    OK(zkcoord_guard_on_revoke(guard, nothing, NULL, NULL, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, nothing, NULL, NULL, NULL, &err));
+    OK(zkcoord_guard_subscribe_revoke(guard, nothing, NULL, NULL, NULL, &err));
     RUN(calls_in_a_child_are_refused);
     RUN(frees_in_a_child_do_not_affect_the_parent);
     RUN(a_child_can_connect);

@@ -134,7 +134,7 @@ static void lose_a_lock(void) {
 
 static void set_own_log(void) {
     lose_a_lock();
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_WARN, on_line, &childs_lines, NULL, &err));
+    OK(zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_WARN, on_line, &childs_lines, NULL, NULL, &err));
     lose_a_lock();
     EVENTUALLY(childs_lines == 1);
     CHECK(parents_lines == 0);
@@ -156,11 +156,11 @@ static void a_child_can_connect_and_start_calls(void) {
 }
 
 static void a_childs_log_is_its_own(void) {
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_WARN, on_line, &parents_lines, NULL, &err));
+    OK(zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_WARN, on_line, &parents_lines, NULL, NULL, &err));
     in_child(set_own_log);
     lose_a_lock();
     EVENTUALLY(parents_lines == 1);
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_OFF, NULL, NULL, NULL, &err));
+    OK(zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_OFF, NULL, NULL, NULL, NULL, &err));
 }
 
 static void a_running_call_of_the_parent_goes_on(void) {

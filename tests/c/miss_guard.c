@@ -202,7 +202,7 @@ static void waiting_calls_in_a_callback_are_refused(void) {
     zkcoord_guard *held = acquire(mutex);
     static call_results seen;
     seen = (call_results){guard, begin_turn(guard, "key"), ZKCOORD_STATUS_OK, ZKCOORD_STATUS_OK};
-    OK(zkcoord_guard_on_lost(held, call_in_callback, &seen, destroy, &err));
+    OK(zkcoord_guard_subscribe_lost(held, call_in_callback, &seen, destroy, NULL, &err));
     CHECK(observe("delete", zkcoord_guard_node(held), "") == 0);
     EVENTUALLY(((volatile call_results *)&seen)->guard == NULL);
     CHECK(seen.begin == ZKCOORD_STATUS_WOULD_DEADLOCK && seen.found == ZKCOORD_STATUS_WOULD_DEADLOCK);

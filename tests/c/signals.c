@@ -22,8 +22,8 @@ static void stay(void *data) {
 static void call_twice(zkcoord_client *client, const char *path, void (*callback)(void *)) {
     zkcoord_guard *guard = acquire(new_mutex(client, path));
     bool exists;
-    OK(zkcoord_guard_on_revoke(guard, callback, NULL, NULL, &err));
-    OK(zkcoord_guard_on_lost(guard, callback, NULL, NULL, &err));
+    OK(zkcoord_guard_subscribe_revoke(guard, callback, NULL, NULL, NULL, &err));
+    OK(zkcoord_guard_subscribe_lost(guard, callback, NULL, NULL, NULL, &err));
     OK(zkcoord_client_request_revoke(client, zkcoord_guard_node(guard), TIMEOUT_MS, &exists, &err));
     EVENTUALLY(entered == 1);
     OK(zkcoord_guard_max_hold(guard, 1, &err));
@@ -31,7 +31,7 @@ static void call_twice(zkcoord_client *client, const char *path, void (*callback
 }
 
 static void log_then_block_then_connect(void) {
-    OK(zkcoord_set_log(ZKCOORD_LOG_LEVEL_DEBUG, ignore_line, NULL, NULL, &err));
+    OK(zkcoord_subscribe_log(ZKCOORD_LOG_LEVEL_DEBUG, ignore_line, NULL, NULL, NULL, &err));
     pthread_sigmask(SIG_BLOCK, &sigterm, NULL);
     call_twice(new_client(), "/log", stay);
     kill(getpid(), SIGTERM);

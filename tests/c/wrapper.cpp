@@ -103,8 +103,8 @@ static void arguments_are_checked() {
     CHECK(throws(Status::invalid_argument, [] { (void)Client::connect("a:b:c"); }));
     CHECK(throws(Status::invalid_argument, [] { zkcoord::Options().acl("none"); }));
     CHECK(throws(Status::invalid_argument, [] { zkcoord::Options().session_timeout({}); }));
-    CHECK(throws(Status::invalid_argument, [&] { client.mutex("/empty").acquire().on_lost(nullptr); }));
-    CHECK(throws(Status::invalid_argument, [&] { client.mutex("/empty").acquire().on_revoke(nullptr); }));
+    CHECK(throws(Status::invalid_argument, [&] { (void)client.mutex("/empty").acquire().subscribe_lost(nullptr); }));
+    CHECK(throws(Status::invalid_argument, [&] { (void)client.mutex("/empty").acquire().subscribe_revoke(nullptr); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.rw_lock("/rw/", zkcoord::Scheme::kazoo); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.multi_mutex({}); }));
     CHECK(throws(Status::invalid_argument, [&] { (void)client.multi_mutex({"/a", "b"}); }));
@@ -203,10 +203,11 @@ static void a_loss_is_reported() {
     auto guard = mutex.acquire(30s);
     std::atomic<int> calls{0};
     auto owned = std::make_shared<int>(0);
-    guard.on_lost([&calls, owned] { calls++; });
-    guard.on_lost([] { throw std::runtime_error("from a callback"); });
+    const auto counting = guard.subscribe_lost([&calls, owned] { calls++; });
+    const auto throwing = guard.subscribe_lost([] { throw std::runtime_error("from a callback"); });
     std::promise<bool> refused;
-    guard.on_lost([&] { refused.set_value(throws(Status::would_deadlock, [&] { (void)mutex.acquire(); })); });
+    const auto waiting = guard.subscribe_lost(
+        [&] { refused.set_value(throws(Status::would_deadlock, [&] { (void)mutex.acquire(); })); });
 #if defined(__cpp_lib_jthread)
     const auto token = guard.lost();
     CHECK(token == guard.lost() && !token.stop_requested());
@@ -371,8 +372,8 @@ static void a_revoke_request_reaches_the_holder() {
     auto guard = client.mutex("/asked").acquire(30s);
     auto owned = std::make_shared<int>(0);
     std::atomic<int> calls{0};
-    guard.on_revoke([&calls, owned] { calls++; });
-    guard.on_revoke([] { throw std::runtime_error("from a callback"); });
+    const auto counting = guard.subscribe_revoke([&calls, owned] { calls++; });
+    const auto throwing = guard.subscribe_revoke([] { throw std::runtime_error("from a callback"); });
     CHECK(!guard.is_revoke_requested());
     const auto queue = other.mutex("/asked").inspect(30s);
     CHECK(queue.contenders.size() == 1 && queue.contenders[0].node == guard.node());
@@ -416,11 +417,12 @@ static void the_options_of_a_sweep_arrive() {
     const auto is_called = std::make_shared<std::atomic<bool>>(false);
     zkcoord::SweepOptions options;
     options.dry_run(true).once_older_than(0ms).empty_directories(false);
-    options.on_progress([is_called](const zkcoord::SweepReport &report) { *is_called = report.examined > 0; });
+    const auto progress = options.subscribe_progress(
+        [is_called](const zkcoord::SweepReport &report) { *is_called = report.examined > 0; });
     EVENTUALLY(client.sweep("/swept", options, 30s).once_keys == 1 && *is_called);
     CHECK(client.sweep("/swept").deleted == 0);
     std::string swept;
-    options.on_path([&swept](const std::string &path) { swept += path; });
+    const auto paths = options.subscribe_path([&swept](const std::string &path) { swept += path; });
     const auto report = client.sweep_async("/swept", options.dry_run(false), 30s, zkcoord::use_future).get();
     CHECK(!report.dry_run && report.deleted == 1 && report.once_keys == 1 && report.refused == 0);
     CHECK(swept == "/swept/key=a");
@@ -445,9 +447,10 @@ static void a_release_does_not_call_on_lost() {
     auto client = Client::connect(hosts);
     auto owned = std::make_shared<int>(0);
     std::atomic<int> calls{0};
+    std::optional<zkcoord::Subscription> counting;
     {
         auto guard = client.mutex("/quiet").acquire(30s);
-        guard.on_lost([&calls, owned] { calls++; });
+        counting.emplace(guard.subscribe_lost([&calls, owned] { calls++; }));
 #if defined(__cpp_lib_jthread)
         CHECK(guard.lost().stop_possible());
 #endif
@@ -464,7 +467,7 @@ static void calls_in_a_child_are_refused() {
     if (child == 0) {
         alarm(30);
         bool good = throws(Status::forked, [&] { (void)mutex.acquire(); });
-        good = good && throws(Status::forked, [&] { guard.on_lost([] {}); });
+        good = good && throws(Status::forked, [&] { (void)guard.subscribe_lost([] {}); });
         { auto freed = std::move(guard); }
         _exit(good && !Client::connect(hosts).mutex("/forked").try_acquire() ? 0 : 1);
     }

@@ -82,12 +82,14 @@ static void options_bound_the_queue_and_the_hold() {
     auto mutex = client.mutex("/bounded"), theirs = other.mutex("/bounded");
     std::atomic<std::int64_t> position{0};
     auto hanging = mutex.acquire(30s, AcquireOptions().max_hold(1h));
-    auto next = theirs.acquire_async(30s, AcquireOptions().on_queued([&](auto now) { position = now; }), use_future);
+    AcquireOptions reporting;
+    const auto queued = reporting.subscribe_queued([&](auto now) { position = now; });
+    auto next = theirs.acquire_async(30s, reporting, use_future);
     EVENTUALLY(position == 1);
     CHECK(throws(Status::timeout, [&] { (void)mutex.acquire({}, AcquireOptions().max_waiters(0)); }));
     hanging.max_hold(1ms);
     CHECK(next.get().token() > hanging.token() && !hanging.is_held());
-    CHECK(throws(Status::invalid_argument, [] { AcquireOptions().on_queued(nullptr); }));
+    CHECK(throws(Status::invalid_argument, [] { (void)AcquireOptions().subscribe_queued(nullptr); }));
 
     AcquireOptions refused;
     refused.max_hold(0ms);
@@ -212,13 +214,15 @@ static void states_values_and_the_log_are_reported() {
     EVENTUALLY(owned.use_count() == 1);
     counter.set(8);
     CHECK(last == 7);
-    zkcoord::set_log(zkcoord::LogLevel::warn, [&lines, owned](zkcoord::LogLevel level, const std::string &line) {
-        if (line.find("lock lost") != std::string::npos) lines += level == zkcoord::LogLevel::warn;
-    });
+    const auto logging = zkcoord::subscribe_log(zkcoord::LogLevel::warn,
+                                                [&lines, owned](zkcoord::LogLevel level, const std::string &line) {
+                                                    if (line.find("lock lost") != std::string::npos)
+                                                        lines += level == zkcoord::LogLevel::warn;
+                                                });
     auto guard = client.mutex("/lost").acquire();
     CHECK(observe("delete", guard.node().c_str(), "") == 0);
     EVENTUALLY(lines == 1);
-    zkcoord::set_log(zkcoord::LogLevel::off, nullptr);
+    (void)zkcoord::subscribe_log(zkcoord::LogLevel::off, nullptr);
     EVENTUALLY(owned.use_count() == 1);
     const auto states = client.on_state([&closed, owned](zkcoord::State state) {
         closed += state == zkcoord::State::closed;

@@ -275,9 +275,7 @@ static void a_job_is_given_up_paused_triggered_and_resumed() {
     job.trigger();
     const auto status = job.status();
     CHECK(status.paused && status.triggered && status.attempts == 1);
-    const auto &[last_success, last_failure, duration, by, running, next_due, overdue] = status;
-    CHECK(!last_success && last_failure && !duration && &by == &status.by && !running && !overdue);
-    CHECK(&next_due == &status.next_due);
+    CHECK(!status.last_success && status.last_failure && !status.duration && !status.running && !status.overdue);
     CHECK(job.begin(30s).guard().due() == due);
     job.resume_async({}, use_future).get();
     CHECK(job.begin(30s).why() == "given_up");

@@ -89,7 +89,7 @@ static void a_close_waits_for_a_job_but_not_for_its_caller() {
     });
     EVENTUALLY(has_started);
     const auto lead = [&](Guard &guard) {
-        guard.on_lost([&] { is_closing = true; });
+        const auto listening = guard.subscribe_lost([&] { is_closing = true; });
         const auto start = now_ms();
         client.close();
         CHECK(now_ms() - start < 22500);  // the grace period

@@ -4,7 +4,6 @@ use std::ffi::c_void;
 
 use zkcoord_core::{AcquireOptions, Guard, Op, Subscription};
 
-use crate::callback::UserData;
 use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::number::number;
@@ -51,31 +50,9 @@ exported! {
     }
 }
 
-exported! {
-    /// Sets a callback for the position in the queue. `fn` is called when the call has to wait, and again when it learns of
-    /// another position. It does not poll: a call that has many before it does not learn of each step. `fn` may
-    /// still be called when the lock is acquired. See "Callbacks" above for `destroy`, which is called when the options are
-    /// freed and no call uses them any more.
-    fn zkcoord_acquire_options_set_on_queued(
-        options: Option<&mut zkcoord_acquire_options>,
-        r#fn: zkcoord_position_fn,
-        user_data: *mut c_void,
-        destroy: zkcoord_destroy_fn
-    ) {
-        // Before anything can fail: from here on it is destroyed in any case.
-        let user_data = UserData::new(user_data, destroy);
-        let options = given("options", options)?;
-        let function = given("fn", r#fn)?;
-        let callback = move |position| {
-            let position = i64::try_from(position).unwrap_or(i64::MAX);
-            // SAFETY: the caller passed both, to be called like this on the callback thread.
-            unsafe { function(position, user_data.pointer()) };
-        };
-        options.0 = std::mem::take(&mut options.0).on_queued(callback);
-    }
-}
-
-/// Like zkcoord_acquire_options_set_on_queued(), but returns a new subscription; see "Callbacks" above.
+/// Sets a callback for the position in the queue, and returns a new subscription; see "Callbacks" above. `fn` is called when
+/// the call has to wait, and again when it learns of another position. It does not poll: a call that has many before it does
+/// not learn of each step. `fn` may still be called when the lock is acquired.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn zkcoord_acquire_options_subscribe_queued(
     options: Option<&mut zkcoord_acquire_options>,

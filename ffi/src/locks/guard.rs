@@ -6,7 +6,6 @@ use std::sync::Arc;
 
 use zkcoord_core::{Guard, OnceRun};
 
-use crate::callback::UserData;
 use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::into_c::IntoC;
@@ -142,29 +141,11 @@ exported! {
     }
 }
 
-exported! {
-    /// Calls `fn(user_data)` once when the lock is lost: soon, if it is lost already; never, if it is released or freed
-    /// first. It runs on a thread that no other callback keeps busy. May be called several times. See "Callbacks" above
-    /// for `destroy`, which may be NULL.
-    ///
-    /// `fn` can still start after the guard is freed, so it must own all that it uses. Otherwise use
-    /// zkcoord_guard_subscribe_lost().
-    fn zkcoord_guard_on_lost(
-        guard: Option<&zkcoord_guard>,
-        r#fn: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
-        user_data: *mut c_void,
-        destroy: Option<unsafe extern "C" fn(user_data: *mut c_void)>
-    ) {
-        // Before anything can fail: from here on it is destroyed in any case.
-        let user_data = UserData::new(user_data, destroy);
-        let guard = given("guard", guard)?;
-        let function = given("fn", r#fn)?;
-        guard.guard.on_lost(move |_loss| user_data.call(function))?;
-    }
-}
-
-/// Like zkcoord_guard_on_lost(), but returns a new subscription; see "Callbacks" above. Once that has ended, `fn` no longer
-/// counts as listening for the loss. The subscription does not keep the lock held.
+/// Calls `fn(user_data)` once when the lock is lost: soon, if it is lost already; never, if it is released or freed first.
+/// It runs on a thread that no other callback keeps busy. May be called several times.
+///
+/// Returns a new subscription; see "Callbacks" above. Once that has ended, `fn` no longer counts as listening for the loss.
+/// The subscription does not keep the lock held.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn zkcoord_guard_subscribe_lost(
     guard: Option<&zkcoord_guard>,
@@ -186,28 +167,9 @@ pub extern "C" fn zkcoord_guard_is_revoke_requested(guard: Option<&zkcoord_guard
     run_infallible(false, || guard.is_some_and(|guard| guard.guard.is_revoke_requested().unwrap_or(false)))
 }
 
-exported! {
-    /// Calls `fn(user_data)` once when another client asks for the release of the lock: soon, if that has happened
-    /// already; never, if the lock is released, freed or lost first. May be called several times. See "Callbacks" above
-    /// for `destroy`, which may be NULL.
-    ///
-    /// `fn` can still start after the guard is freed, so it must own all that it uses. Otherwise use
-    /// zkcoord_guard_subscribe_revoke().
-    fn zkcoord_guard_on_revoke(
-        guard: Option<&zkcoord_guard>,
-        r#fn: Option<unsafe extern "C" fn(user_data: *mut c_void)>,
-        user_data: *mut c_void,
-        destroy: Option<unsafe extern "C" fn(user_data: *mut c_void)>
-    ) {
-        // Before anything can fail: from here on it is destroyed in any case.
-        let user_data = UserData::new(user_data, destroy);
-        let guard = given("guard", guard)?;
-        let function = given("fn", r#fn)?;
-        guard.guard.on_revoke(move || user_data.call(function))?;
-    }
-}
-
-/// Like zkcoord_guard_on_revoke(), but returns a new subscription; see "Callbacks" above.
+/// Calls `fn(user_data)` once when another client asks for the release of the lock: soon, if that has happened already;
+/// never, if the lock is released, freed or lost first. May be called several times. Returns a new subscription; see
+/// "Callbacks" above.
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn zkcoord_guard_subscribe_revoke(
     guard: Option<&zkcoord_guard>,

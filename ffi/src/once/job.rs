@@ -65,7 +65,7 @@ exported! {
     /// recorded.
     #[must_use]
     fn zkcoord_once_begin(once: Option<&zkcoord_once>, timeout_ms: i64) -> *mut zkcoord_turn {
-        timed(given("once", once)?.0.begin_or_skip(), timeout_ms)
+        timed(given("once", once)?.0.begin(), timeout_ms)
     }
     /// `done` receives the new turn.
     async fn zkcoord_once_begin_async(done: zkcoord_turn_fn);

@@ -22,7 +22,7 @@ int main(int, char **argv) {
         if (end == "success") return;
         if (end == "error") throw std::runtime_error("failure");
         const auto lost = std::make_shared<std::promise<void>>();
-        guard.on_lost([lost] { lost->set_value(); });
+        const auto listening = guard.subscribe_lost([lost] { lost->set_value(); });
         lost->get_future().wait();
         guard.check();
     };

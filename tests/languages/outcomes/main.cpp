@@ -38,7 +38,7 @@ struct Cell {
             other.check();
         }
         const auto lost = std::make_shared<std::promise<void>>();
-        guard.on_lost([lost] { lost->set_value(); });
+        const auto listening = guard.subscribe_lost([lost] { lost->set_value(); });
         lost->get_future().wait();
         guard.check();
     }
