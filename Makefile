@@ -44,8 +44,8 @@ tooz:         ## Run the tests of OpenStack's tooz with our driver, and with its
 node:         ## Test the Node package
 packages:     ## Build the packages of a release for x64 with glibc, and install and use each
 publishing:   ## Rehearse a release against registries on loopback, and try the newest npm, Node, Bun and Deno
-releases:     ## Check that programs of earlier releases still compile and run, and that formats keep their versions
-plain:        ## Test the crate as a plain dependency, without the patch and beside smol
+releases:     ## Check that programs of the last release still run, and that formats keep their versions
+plain:        ## Test the crate as a user's dependency: by path, from git, vendored and packaged
 languages:    ## Let programs of four languages contend, be killed and elect leaders
 prometheus:   ## Test the metrics, the alerts and the dashboard with a real Prometheus
 transactions: ## Run the recipes for web servers through outages and timeouts, with a real PostgreSQL
@@ -71,7 +71,7 @@ bench-quick: setup ## Measure speed beside Curator, kazoo and a minimal client (
 	@.ci/bench.sh $(BENCH)
 bench-counts: setup ## Count the instructions and allocations of each operation
 	@.ci/bench.sh counts
-matrix: setup ## Test against ZooKeeper 3.5, 3.6, 3.9 and imitations of ClickHouse Keeper (VERSIONS="3.5.9 keeper-25" for some of it)
+matrix: setup ## Test against ZooKeeper 3.5, 3.6 and 3.9 (VERSIONS="3.5.9" for some of it)
 	@.ci/suites/matrix.sh $(VERSIONS)
 platforms:    ## Test Windows under Wine and free-threaded Python, and link for macOS (PLATFORMS="windows" for some of it)
 	@.ci/suites/platforms.sh $(PLATFORMS)

@@ -42,18 +42,14 @@ publish)
 counts) parts=(counts) ;;
 goals) export BENCH_ROUNDS=${BENCH_ROUNDS:-19} ;;
 esac
-# Rust without the patch compiles the core once more, so it is built only where it takes part.
-if [[ " $* ${parts[*]}" =~ " "(patch|far|[0-9.]+ms) ]]; then
-    cargo build --quiet --release --locked --manifest-path tests/distribution/plain/Cargo.toml --target-dir "$release/.."
-fi
 # The newest Curator that `make matrix` tests with, and its client of ZooKeeper.
 export BENCH_CLASSPATH="$PWD/$out/classes:$cache/3.9.4/*:$jars/slf4j-api.jar:$jars/slf4j-nop.jar"
 if [[ ${parts[*]} != counts && ${1:-} != profile ]]; then
     # The modules for Python and Node as pip and npm build them. They remain, and differ only in speed.
     export BENCH_PACKAGES=quick
     .ci/build.sh --$BENCH_PACKAGES
-    ln -sfn "$release/libzkcoord.so" "$out/libzkcoord.so.0"
-    gcc -std=c11 -O2 -pthread -Iinclude benches/peers/zkcoord_peer.c "$out/libzkcoord.so.0" -o "$BENCH_C" -Wl,-rpath,"$PWD/$out"
+    ln -sfn "$release/libzkcoord.so" "$out/libzkcoord.so.0.2"
+    gcc -std=c11 -O2 -pthread -Iinclude benches/peers/zkcoord_peer.c "$out/libzkcoord.so.0.2" -o "$BENCH_C" -Wl,-rpath,"$PWD/$out"
     fetch_jars 3.9.4
     javac -nowarn -d "$out/classes" -cp "$BENCH_CLASSPATH" benches/peers/CuratorPeer.java
 fi

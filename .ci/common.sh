@@ -36,7 +36,7 @@ PATH=$PWD/.build/venv/bin:$PWD/.build/bin:$PATH
 export ZOOKEEPER_HOME=${ZOOKEEPER_HOME:-$PWD/.build/zookeeper}
 
 # The servers that the matrix runs by default. All other suites use 3.8.
-matrix_versions=(3.5.9 3.6.3 3.9.5 keeper-22 keeper-25 keeper-26)
+matrix_versions=(3.5.9 3.6.3 3.9.5)
 
 passed=0
 failed=0
@@ -176,7 +176,7 @@ run_examples() {
 }
 
 # link_soname FOLDER: adds the name by which programs load libzkcoord.so, as in an installation.
-link_soname() { ln -sfn libzkcoord.so "$1/libzkcoord.so.0"; }
+link_soname() { ln -sfn libzkcoord.so "$1/libzkcoord.so.0.2"; }
 
 # unpack RELEASE: takes the sources of a release from the history, and prints their folder.
 unpack() {

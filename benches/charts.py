@@ -328,7 +328,6 @@ def page(text: str, parts: dict[str, Result]) -> str:
     tables = {
         "origins": origins(parts),
         "peers": peers(compared, COLUMNS),
-        "patch": rates(parts["patch"], ("zkcoord", "zkcoord, no patch", "Curator")),
         "headline": headline(compared, translated=False),
         "headline-zh": headline(compared, translated=True),
         "paths": peers([parts["paths"]], paths),

@@ -294,7 +294,7 @@ export declare class MissGuard {
 
 /** A job that runs at most once per period or per key. */
 export declare class Once {
-  /** Core's `Once::begin_or_skip`. */
+  /** Core's `Once::begin`. */
   begin(callers: Array<number>, timeout?: number | undefined | null): Pending<OnceRun | OtherRun>
   /** Core's `Once::run_loop`. */
   runLoop(callers: Array<number>): Outcome<RunLoop>

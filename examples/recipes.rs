@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use zkcoord::{AcquireOptions, Client, OnUnreachable, Result, Turn};
+use zkcoord::{AcquireOptions, Client, OnUnreachable, Result};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 const MINUTE: Duration = Duration::from_secs(60);
@@ -62,7 +62,7 @@ fn value(client: &Client) -> Result<()> {
 
 fn job(client: &Client) -> Result<()> {
     let job = client.once("/examples/daily").every(24 * 60 * MINUTE);
-    if let Turn::Run(run) = job.begin().timeout(Duration::ZERO).wait()? {
+    if let Ok(run) = job.begin().timeout(Duration::ZERO).wait()? {
         println!("report {}", run.guard().token());
         run.succeed().wait()?;
     }

@@ -63,7 +63,7 @@ reserve_crate() (
     printf '[package]\nname = "%s"\nversion = "0.0.0"\nedition = "2024"\ndescription = "%s"\nlicense = "Apache-2.0"\n' \
         "$1" "$description" >Cargo.toml
     echo "//! $description." >src/lib.rs
-    cargo publish || fail "$1 was refused. After five new crates, crates.io takes one every ten minutes: wait, and repeat this command"
+    cargo publish
 )
 
 case ${1:-} in

@@ -60,7 +60,7 @@ def documents(url: str) -> dict[str, str]:
     """Returns the new text of each document."""
     old = tomllib.loads(read("Cargo.toml"))["workspace"]["package"].get("repository", PLACEHOLDER)
     stands_for_url = rf'(?:{re.escape(old)}|{PLACEHOLDER})(?![\w-])|(?<=git = ")REPOSITORY(?=")'
-    explanation = r"\s+Here and below, replace `REPOSITORY`.*?:(?=\n\n)"
+    explanation = r"\s+Replace `REPOSITORY`.*?:(?=\n\n)"
     return {
         name: re.sub(stands_for_url, url, re.sub(rf"\.{explanation}", ":", read(name), flags=re.DOTALL))
         for name in tracked("*.md")

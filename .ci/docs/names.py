@@ -44,6 +44,9 @@ OBJECTS = {
     "turn": ["NoTurn", "OnceRun", "Turn"],
 }
 
+# Its upgrade steps name what was removed.
+CHANGELOG = "CHANGELOG.md"
+
 # Names of other libraries and programs.
 FOREIGN = """
     Counter Election Lock NonBlockingLease Party ReadLock Semaphore SetPartitioner WriteLock add_listener cancel
@@ -103,7 +106,7 @@ def main() -> int:
     findings = [
         f"{document}:{number}: the code has no {name}"
         for document in files
-        if document.endswith(".md") and document not in ABOUT_OTHERS
+        if document.endswith(".md") and document not in (*ABOUT_OTHERS, CHANGELOG)
         for number, code, language in read(document).inline_code + read(document).block_lines
         if language is None or language in LANGUAGES
         for name in unknown(code, language)

@@ -14,7 +14,7 @@ if [ "${1:-}" = store ]; then
     # The release's core and the stand-in for its runtime, in today's simulator. With new dates, cargo compiles them.
     rm -rf "$copy" && mkdir -p "$copy"
     git archive "$commit" | tar -xm -C "$copy"
-    git ls-files $simulation memory-server/ensemble/src | grep -v 'seam/\(runtime.rs\|Cargo.toml\)' | xargs cp --parents -t "$copy"
+    git ls-files $simulation memory-server/src/ensemble | grep -v 'seam/\(runtime.rs\|Cargo.toml\)' | xargs cp --parents -t "$copy"
     cd "$copy/$simulation"
     CARGO_TARGET_DIR=$target/grid cargo build --quiet --bin grid
     figures=$("$target/grid/debug/grid" --print "${@:3}")

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
 # Runs the main Rust tests in their short forms against other versions of ZooKeeper, and those beside Curator with Curator 5.9.
 #
-#     .ci/suites/matrix.sh [VERSION]...    by default 3.5.9 3.6.3 3.9.5 keeper-22 keeper-25 keeper-26; there are also 3.8 and 3.9.4
+#     .ci/suites/matrix.sh [VERSION]...    by default 3.5.9 3.6.3 3.9.5; there are also 3.8 and 3.9.4
 #
-# 3.8 is Debian's. The keepers are Debian's behind a proxy that imitates a generation of ClickHouse Keeper
-# (`tests/kit/src/proxy/imitation.rs`). No jar of 3.7 is available where the others come from.
+# 3.8 is Debian's. No jar of 3.7 is available where the others come from.
 #
 # `jars.sh` gets the jars of the others. To test a version that it lacks, put that server's jars, without those of slf4j, into the
 # folder VERSION of its cache.
@@ -20,7 +19,7 @@ skipped_everywhere=(sequence:: timed_)
 # 3.5 has no multi-read, so no striped counters, which some tests use among others, no answers to multi-reads that could be forged,
 # many locks at once cost more requests, and the connection of a client's first multi-read is lost, with a try that is under way.
 # It does not count its proposals, which one test needs. 3.5 and 3.6.3 throttle nothing.
-skipped_in_3_5=(striped_counter keeper::no_generation keeper::each_operation keeper::it_works no_forged_answer a_thousand_locks_cost_few_requests with_multi_reads_only_the_first throttled_requests
+skipped_in_3_5=(striped_counter no_forged_answer a_thousand_locks_cost_few_requests with_multi_reads_only_the_first throttled_requests
     a_create_confirmed_only_after_the_session_has_moved a_create_that_is_put_off
     fresh_names_cost_a_few fresh_names_do_not_hold no_read_at_a_leader_that_was_replaced
     the_first_try_on_a_new_path of_a_crowd_that_tries of_twenty_threads_that_try_one
@@ -39,32 +38,14 @@ skipped_in_3_5+=(a_full_quota_leaves)
 # 3.5 cannot demand SASL, and has no audit log.
 skipped_in_3_5+=(sasl::a_server_that_demands the_audit_log)
 skipped_in_3_6=(a_full_quota_leaves throttled_requests a_create_that_is_put_off)
-# Each generation of Keeper runs the main tests of each recipe. A name also selects those that end with it, like `multi_mutex::`.
-# `keeper::` has the tests of lost connections there, with proxies of its own, and runs with the other versions.
-selected_in_keeper=(mutex:: rw_lock:: semaphore:: election:: once:: guarded_writes:: counter:: unique_numbers:: sweep:: objects::
-    groups:: value:: rate_limiter:: miss_guard::)
-# These need a session that outlasts its connection.
-skipped_in_keeper=(a_lost_reply_is_indeterminate that_waits_for_a_connection a_run_that_is_under_way_counts a_forget_times_out_only
-    a_report_goes_on_although the_end_of_a_run_does_not_wait a_lost_lock_whose_node_still_exists a_swallowed_reply_to_a_downgrade
-    a_waiter_acquires_after_an_outage a_sweep_goes_on_after_lost_responses a_loaded_value_is_returned_whatever
-    a_block_whose_reply_is_lost)
-# These count on the requests that are sent. Without create2, a lock's create goes out as a multi, which uses two sequence numbers.
-skipped_in_keeper+=(an_acquire_sends_create_and_list lookups_and_verdicts_send a_permit_that_is_deleted_before_its_holder
-    a_waiter_behind_its_own_client_watches a_start_that_is_not_confirmed_in_time)
-# Without containers, no data needs a marker.
-skipped_before_keeper_26=(deletes_of_marked_nodes)
-# These need multi-reads.
-skipped_in_keeper_22=(striped_counter all_kinds_of_objects one_request_reads_many_nodes a_change_among_five_hundred_members
-    the_stripes_of_clients_that_are_gone nodes_share_requests_and_two_sweeps a_close_with_nothing_to_flush)
 
 # use VERSION: lets the test kit start servers of this version.
 use() {
     local logging=$debian/slf4j-api.jar:$debian/slf4j-simple.jar
     ZOOKEEPER_HOME=$PWD/.build/zookeeper
-    unset ZOOKEEPER_CLASSPATH ZOOKEEPER_PACKAGE ZOOKEEPER_IMITATION
+    unset ZOOKEEPER_CLASSPATH ZOOKEEPER_PACKAGE
     case $1 in
     3.8) ;;
-    keeper-*) export ZOOKEEPER_IMITATION=$1 ;;
     3.5.9)
         export ZOOKEEPER_CLASSPATH="$cache/3.5.9/*:$logging:$debian/metrics-core.jar:$debian/snappy-java.jar"
         export ZOOKEEPER_PACKAGE=org.apache.flink.shaded.zookeeper3.org.apache.zookeeper
@@ -83,12 +64,7 @@ filter() {
     case $1 in
     3.5*) skipped+=("${skipped_in_3_5[@]}") ;;
     3.6*) skipped+=("${skipped_in_3_6[@]}") ;;
-    keeper-22) skipped+=("${skipped_in_keeper[@]}" "${skipped_before_keeper_26[@]}" "${skipped_in_keeper_22[@]}") ;;
-    keeper-25) skipped+=("${skipped_in_keeper[@]}" "${skipped_before_keeper_26[@]}") ;;
-    keeper-*) skipped+=("${skipped_in_keeper[@]}") ;;
     esac
-    # Peers and several servers are not behind the proxy, or need what Keeper lacks.
-    [[ $1 != keeper-* ]] || selected="binary(/^(core|limits)$/) & $(any_of "${selected_in_keeper[@]}")"
     echo "$selected & not $(any_of "${skipped[@]}")"
 }
 

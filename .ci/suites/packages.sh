@@ -74,7 +74,7 @@ in_python() {
 # Builds the source distribution as pip does if no wheel fits, but without optimization, to reuse the dependencies that other suites have
 # compiled. Our own crates must not be confused with those of the tree: options for the lowest of them set all of them apart.
 in_python_from_source() {
-    local apart="--config profile.dev.package.async-io.debug=2 --config profile.dev.package.async-net.debug=2"
+    local apart="--config profile.dev.package.zkcoord-platform.debug=2"
     PIP_CONSTRAINT=$PWD/.ci/tools/requirements.txt MATURIN_PEP517_ARGS="--profile dev $apart" in_python "$dist"/zkcoord-*.tar.gz
 }
 

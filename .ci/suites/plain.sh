@@ -1,65 +1,89 @@
 #!/usr/bin/env bash
-# Tests the crate as a plain dependency: without the patch of its transport, and beside smol (tests/distribution/plain).
+# Tests the crate as a user's dependency, beside smol and the user's own zookeeper-client (tests/distribution/plain).
 #
-# The full tier adds the long tests of exactly-once, projects outside the checkout that follow core/README.md, and the packages for
-# crates.io. The projects depend on the last commit, not on the files of the checkout.
+# The full tier adds projects outside the checkout, which build the sample of core/README.md from each kind of source. Those that use
+# git depend on the last commit, not on the files of the checkout.
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 folder=tests/distribution/plain
 manifest=$folder/Cargo.toml
+root=$PWD
 work=$(mktemp -d)
-trap 'rm -r "$work"' EXIT
+trap 'rm -rf "$work"' EXIT
 
 # readme_block LINE: prints the block of core/README.md that begins with this line, for this checkout and the server of ZKCOORD_HOSTS.
 readme_block() {
-    awk -v first="$1" '/^```/ { inside = 0 } $0 == first { inside = 1 } inside' core/README.md |
-        sed -e "s|git = \"[^\"]*\"|git = \"file://$PWD\"|" -e 's|"zk1:2181,zk2:2181/app"|std::env::var("ZKCOORD_HOSTS").unwrap()|'
+    awk -v first="$1" '/^```/ { inside = 0 } $0 == first { inside = 1 } inside' "$root/core/README.md" |
+        sed -e "s|git = \"[^\"]*\"|git = \"file://$root\"|" -e 's|"zk1:2181,zk2:2181/app"|std::env::var("ZKCOORD_HOSTS").unwrap()|'
 }
 
-# project LOCK_FILE MANIFEST_END: builds the sample of the README in a project of its own. With the versions of the lock file, most
+# project NAME LINE...: enters a new project whose manifest ends with these lines. With the versions of the lock file, most
 # dependencies are compiled already.
 project() {
+    mkdir -p "$work/$1"/{src,.cargo} && cd "$work/$1"
+    cp "$root/$folder/Cargo.lock" .
+    readme_block 'use std::time::Duration;' >src/main.rs
+    printf '%s\n' '[package]' 'name = "plain-sample"' 'edition = "2024"' '[profile.dev]' 'debug = false' "${@:2}" >Cargo.toml
+}
+
+# takes_a_lock CARGO_ARGUMENT...
+takes_a_lock() {
     rm -f "$target/debug/plain-sample"
-    mkdir -p "$work/project/src"
-    cp "$1" "$work/project/Cargo.lock"
-    readme_block 'use std::time::Duration;' >"$work/project/src/main.rs"
-    printf '%s\n' '[package]' 'name = "plain-sample"' 'edition = "2024"' '[profile.dev]' 'debug = false' \
-        "$(readme_block '[dependencies]')" "$2" >"$work/project/Cargo.toml"
-    cargo build --quiet --manifest-path "$work/project/Cargo.toml"
+    cargo build --quiet "$@" && env --chdir "$root" "$kit" run -- timeout 60 "$target/debug/plain-sample" | grep 'fencing token'
 }
 
-sample_runs() { "$kit" run -- timeout 60 "$target/debug/plain-sample" | grep 'fencing token'; }
-
-# It is refused before any connection is made.
-tls_is_refused() {
+# is_refused TEXT CARGO_ARGUMENT...
+is_refused() {
     local output
-    ! output=$("$kit" run -- sh -c 'ZKCOORD_HOSTS=tcp+tls://$ZKCOORD_HOSTS timeout 60 "$0"' "$target/debug/plain-sample" 2>&1) &&
-        grep 'add futures-rustls' <<<"$output"
+    ! output=$(cargo build --quiet "${@:2}" 2>&1) && grep "$1.*set ZKCOORD_ZOOKEEPER_CLIENT_DIR" <<<"$output"
 }
 
-has_whole_patch() {
-    ! cargo tree --manifest-path "$work/project/Cargo.toml" --prefix none | grep -E '^(async-io|async-net|futures-rustls) ' | grep -v file://
-}
+from_git() (
+    project git "$(readme_block '[dependencies]')" 'smol = "2"' 'zookeeper-client = "0.11"' && takes_a_lock
+)
+
+# Also without TLS, and with a folder for the sources that has not the usual name.
+vendored() (
+    project vendored "$(readme_block '[dependencies]' | sed 's/ }/, default-features = false }/')" &&
+        cargo vendor third-party 2>/dev/null >"$work/sources.toml" && mv "$work/sources.toml" .cargo/config.toml &&
+        CARGO_HOME=$work/empty-home takes_a_lock --offline
+)
+
+# A path dependency cannot find the sources that `vendored` has left in that folder.
+in_an_unknown_layout() (
+    local sources=$work/vendored/third-party
+    project unknown '[dependencies]' "zkcoord = { path = \"$root/core\", default-features = false }" &&
+        printf '%s\n' 'source.crates-io.replace-with = "vendored"' "source.vendored.directory = \"$sources\"" >.cargo/config.toml &&
+        export CARGO_HOME=$work/empty-home CARGO_TARGET_DIR=$target &&
+        is_refused 'is not beside this crate' --offline &&
+        cp -r "$sources/zookeeper-client" "$work/changed" && echo >>"$work/changed/src/util.rs" &&
+        ZKCOORD_ZOOKEEPER_CLIENT_DIR=$work/changed is_refused 'have the digest' --offline &&
+        ZKCOORD_ZOOKEEPER_CLIENT_DIR=$sources/zookeeper-client takes_a_lock --offline
+)
+
+# The patch stands in for crates.io, which does not have this version yet.
+from_packages() (
+    local name version lines=()
+    version=$(cargo pkgid zkcoord | sed 's/.*@//')
+    sed 's/^/--package=/' packaging/crates.txt | xargs cargo package --quiet --allow-dirty --no-verify || return
+    while read -r name; do
+        tar -xzf "$target/package/$name-$version.crate" -C "$work"
+        lines+=("$name.path = \"$work/$name-$version\"")
+    done <packaging/crates.txt
+    project packaged '[dependencies]' "zkcoord = \"$version\"" '[patch.crates-io]' "${lines[@]}" &&
+        mkdir "$work/fresh-home" && { [ ! -e "${CARGO_HOME:-$HOME/.cargo}/config.toml" ] || cp "${CARGO_HOME:-$HOME/.cargo}/config.toml" "$work/fresh-home"; } &&
+        CARGO_HOME=$work/fresh-home takes_a_lock
+)
 
 check cargo fmt --manifest-path $manifest --check
 build
-nextest $folder -- --skip faults::
+nextest $folder
 
 if is_full; then
-    nextest $folder --run-ignored only -- --skip faults::
-    for _ in 1 2 3; do nextest $folder -- faults:: --skip timed_; done
     check cargo clippy --locked --manifest-path $manifest --all-targets --quiet -- -D warnings
-
-    patch=$(readme_block '[patch.crates-io]')
-    count "a project with smol builds" project tests/distribution/plain/Cargo.lock 'smol = "2"'
-    check sample_runs
-    count "a project with a part of the patch builds" project tests/distribution/plain/Cargo.lock "$(grep -v -e async-io -e futures-rustls <<<"$patch")"
-    check sample_runs
-    check tls_is_refused
-    count "a project with the patch builds" project Cargo.lock "$patch"
-    check has_whole_patch
-    check sample_runs
-
-    check cargo package --quiet --allow-dirty --package=zkcoord{-at-exit,-any-host-name,-sasl,-ensemble,-memory-server,}
+    check from_git
+    check vendored
+    check in_an_unknown_layout
+    check from_packages
 fi
 finish plain

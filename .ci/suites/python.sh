@@ -14,7 +14,7 @@ report=$logs/python${1:+-$1}.xml
 documents=("$package"/tests/test_{readme,docs,frameworks,migration}.py)
 # These depend on the interpreter: on its frames, signals, exit, fork, threads, asyncio, pickles and argument parser.
 interpreter=(
-    "$package"/tests/test_{advice,decorator,exit,fork,once_exit,reentry,released_pickles,signals,skipped_turn,subinterpreter,threads}.py
+    "$package"/tests/test_{advice,decorator,exit,fork,once_exit,reentry,signals,skipped_turn,subinterpreter,threads}.py
     "$package"/tests/{test_unfinished_work.py,aio,cli/test_generated_help.py,cli/test_usage.py}
 )
 
@@ -34,7 +34,7 @@ sources_are_whole() {
     local folder status=0
     folder=$(mktemp -d)
     maturin sdist --manifest-path $package/Cargo.toml --out "$folder" && tar -xzf "$folder"/*.tar.gz -C "$folder" &&
-        cargo tree --quiet --manifest-path "$folder"/zkcoord-*/$package/Cargo.toml --invert async-net | grep -F "$folder" || status=$?
+        cargo tree --quiet --manifest-path "$folder"/zkcoord-*/$package/Cargo.toml --invert zkcoord-platform | grep -F "$folder" || status=$?
     rm -rf "$folder"
     return $status
 }

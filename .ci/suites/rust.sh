@@ -19,7 +19,7 @@ cargo_test() { count_libtest "$logs/cargo-test.log" workspace test --locked --no
 quick_without_nextest() {
     cargo_test --lib --bins --test layers --
     cargo_test --test core --test limits -- --skip={leaves_a_backlog,load::,counter_crowded::} \
-        --skip={containers,group_commit,lease,new_paths,placeholders,sasl,scenarios,server_versions,stored,tls,tls_files}::
+        --skip={containers,group_commit,lease,new_paths,directory_data,sasl,scenarios,server_versions,stored,tls,tls_files}::
     cargo_test --test core --test faults --test interop -- {lost_guards,reconnect,counter_sessions}:: curators_mutexes_and_ours \
         eight_waiters_survive_the_leader holders_beside_a_replaced_leader tls::a_client_with_a_certificate_locks_and_counts
 }

@@ -67,7 +67,6 @@ const SERVICE: &[&str] =
 pub(crate) const PARTS: &[Part] = &[
     speed("locks", "Locks", NEAR, &["lock", "locks", "readers", "semaphore"]),
     speed("counters", "Counters and limits", NEAR, &["add", "permits"]),
-    speed("patch", "Rust without the patch", NEAR, &["patch"]),
     speed("paths", "Many paths", NEAR, &["paths"]),
     speed("languages", "Languages", NEAR, &["overhead"]),
     speed("service", "A busy service", NEAR, SERVICE),

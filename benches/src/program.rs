@@ -19,8 +19,6 @@ const GRACE: Duration = Duration::from_secs(300);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Program {
     Ours,
-    /// zkcoord without the patch of its transport.
-    Plain,
     /// zkcoord through its Python package.
     Python,
     /// The same with asyncio.
@@ -47,9 +45,8 @@ pub(crate) enum Program {
     Limit,
 }
 
-pub(crate) const PROGRAMS: [Program; 15] = [
+pub(crate) const PROGRAMS: [Program; 14] = [
     Program::Ours,
-    Program::Plain,
     Program::Python,
     Program::Asyncio,
     Program::Node,
@@ -107,7 +104,6 @@ impl Program {
         };
         match self {
             Program::Ours => in_rust("ours"),
-            Program::Plain => Ok(Command::new(std::env::current_exe()?.with_file_name("plain-peer"))),
             Program::Crate | Program::Limit => in_rust("bare"),
             Program::Curator => {
                 let mut command = Command::new("java");

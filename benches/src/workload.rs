@@ -261,13 +261,6 @@ pub(crate) const WORKLOADS: &[Workload] = &[
             variant("minimal, drop", Program::Limit, "cycle-drop"),
         ],
     },
-    plain(
-        "patch-1",
-        "1 thread, a free mutex",
-        Kind::Lock,
-        (1, 1),
-        &[ours("lock"), variant("zkcoord, no patch", Program::Plain, "lock"), curator("lock")],
-    ),
     Workload {
         name: "lock-linger",
         title: "1 thread, a free mutex with linger",
@@ -553,7 +546,6 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         entries: &[
             ours("lock"),
             variant("zkcoord, drop", Program::Ours, "lock-drop"),
-            variant("zkcoord, no patch", Program::Plain, "lock"),
             curator("lock"),
             kazoo("lock"),
             own_crate("crate-lock"),

@@ -14,10 +14,7 @@ export interface Access {
   create: ZkcoordError | null
   /** Deleting a child. */
   delete: ZkcoordError | null
-  /**
-   * Creating a child that is a container, as missing parents are created. An {@link UnsupportedError} on servers without
-   * containers, where missing parents are created as persistent nodes.
-   */
+  /** Creating a child that is a container, as missing parents are created. */
   container: ZkcoordError | null
   /** The number of the next sequential child: how many children were created so far. */
   nextNumber: number

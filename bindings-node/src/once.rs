@@ -61,10 +61,10 @@ pub struct Once(pub(crate) zkcoord::Once);
 
 #[napi]
 impl Once {
-    /// Core's `Once::begin_or_skip`.
+    /// Core's `Once::begin`.
     #[napi(catch_unwind, ts_return_type = "Pending<OnceRun | OtherRun>")]
     pub fn begin(&self, callers: Vec<f64>, timeout: Option<f64>) -> Pending {
-        Pending::new(within(callers, || self.0.begin_or_skip()), timeout, |turn| match turn {
+        Pending::new(within(callers, || self.0.begin()), timeout, |turn| match turn {
             Ok(run) => Either::A(OnceRun(Arc::new(run))),
             Err(skip) => {
                 Either::B(OtherRun { why: skip.why.name(), by: skip.by, since: since_1970(skip.since) })

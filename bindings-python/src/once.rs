@@ -21,7 +21,7 @@ pub(crate) struct Once {
 #[pymethods]
 impl Once {
     fn begin(&self, timeout: Option<f64>, callers: Vec<u64>) -> Op {
-        Op::new(zkcoord::within(callers, || self.core.begin_or_skip()), timeout, |turn| match turn {
+        Op::new(zkcoord::within(callers, || self.core.begin()), timeout, |turn| match turn {
             Ok(run) => Answer::Run(OnceRun { core: Arc::new(run), is_received: false.into() }),
             Err(skip) => Answer::NoTurn(Fields(skip)),
         })

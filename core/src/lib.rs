@@ -98,9 +98,7 @@ pub use locks::{
 };
 pub use metrics::{Metric, MetricType, Metrics, Series};
 pub use objects::{Depth, ObjectInfo, ObjectKind, SweepOptions, SweepReport};
-pub use once::{
-    Counted, JobStatus, Once, OnceRun, Skip, SkipReason, Turn, schedule_ambiguity, scheduled_times,
-};
+pub use once::{Counted, JobStatus, Once, OnceRun, Skip, SkipReason, schedule_ambiguity, scheduled_times};
 pub use op::{AcquireOptions, Canceller, Op, Outcome};
 pub use path::key_path;
 pub use runtime::{Subscription, callback, log};

@@ -1,8 +1,8 @@
 //! Session passwords and digest identities, computed as ZooKeeper computes them.
 
+use crate::ensemble::{SessionId, User};
 use base64ct::{Base64, Encoding};
 use sha1::{Digest, Sha1};
-use zkcoord_ensemble::{SessionId, User};
 
 /// Returns the password of a session. Test tools rely on it being the output of `java.util.Random`, seeded with the id.
 pub(crate) fn password(session: SessionId) -> [u8; 16] {

@@ -7,9 +7,9 @@ use std::net::{Shutdown, SocketAddr};
 use std::sync::mpsc::{Receiver, Sender};
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::ensemble::{ConnectionId, Millis, SessionId, Standalone};
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token, Waker};
-use zkcoord_ensemble::{ConnectionId, Millis, SessionId, Standalone};
 
 use crate::port::Port;
 use crate::service::Service;

@@ -1,6 +1,6 @@
 //! The property that a test and the fuzz target check for arbitrary input.
 
-use zkcoord_ensemble::Standalone;
+use crate::ensemble::Standalone;
 
 use crate::jute::{Reader, Writer};
 use crate::requests::op;

@@ -1,6 +1,6 @@
 //! Parses the frames of clients. Every function returns `None` for a malformed frame.
 
-use zkcoord_ensemble::{Acl, Code, Data, Grant, Millis, Mode, Read, Request, SessionId, WatchKind, Write};
+use crate::ensemble::{Acl, Code, Data, Grant, Millis, Mode, Read, Request, SessionId, WatchKind, Write};
 
 use crate::credentials;
 use crate::jute::Reader;

@@ -2,7 +2,7 @@
 
 use std::cmp::Ordering;
 
-use zkcoord_ensemble::{Code, Event, Millis, Response, SessionId, Standalone, Stat};
+use crate::ensemble::{Code, Event, Millis, Response, SessionId, Standalone, Stat};
 
 use crate::credentials;
 use crate::jute::Writer;

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::mem;
 
-use zkcoord_ensemble::{Code, ConnectionId, MAX_REQUEST, Standalone, ToClient, ToServer};
+use crate::ensemble::{Code, ConnectionId, MAX_REQUEST, Standalone, ToClient, ToServer};
 
 use crate::jute::Reader;
 use crate::requests::{self, Handshake, Header};

@@ -4,7 +4,7 @@ use std::future::Future;
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use zkcoord::{Client, Counter, Guard, Lookup, Mutex, Op, RateLimiter, Turn};
+use zkcoord::{Client, Counter, Guard, Lookup, Mutex, Op, RateLimiter};
 
 use super::{Contestant, SEMAPHORE_PERMITS, paths};
 use crate::Result;
@@ -181,7 +181,7 @@ fn use_next_path(client: &Client, job: &Job) -> Result<()> {
             _ => return Err("a new key is absent".into()),
         },
         "once-new" => match client.once(&job.path).key(key).begin().wait()? {
-            Turn::Run(run) => run.succeed().wait()?,
+            Ok(run) => run.succeed().wait()?,
             _ => return Err("a new job has run".into()),
         },
         verb => return Err(format!("ours does not {verb}").into()),

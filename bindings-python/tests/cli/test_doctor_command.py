@@ -1,4 +1,3 @@
-import contextlib
 import itertools
 import socket
 import socketserver
@@ -64,18 +63,6 @@ def test_one_address_may_lead_to_several_servers(modes: list[str | None], server
         checks = _checks(call(None, "--hosts", hosts, "--connect-timeout", "0.1", "doctor", "--json", "/l"))
         balancer.shutdown()
     assert (checks["server"]["status"], checks["ensemble"]["status"]) == (server, ensemble)
-
-
-@pytest.mark.unix("a test kit that inherits the environment")
-def test_it_warns_of_clickhouse_keeper(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("ZOOKEEPER_IMITATION", "keeper-25")
-    with Kit() as kit, kit.zookeeper() as keeper, contextlib.closing(Sandbox(keeper)) as sandbox:
-        ran = call(sandbox, "doctor", "--json", "/lock")
-    checks = _checks(ran)
-    assert ran.code == 0
-    assert "standalone, ClickHouse Keeper 25.8" in checks["server"]["message"]
-    assert (checks["keeper"]["status"], checks["containers"]["status"]) == ("warn", "warn")
-    assert "fencing token" in checks["keeper"]["advice"]
 
 
 def test_text_output_has_advice(sandbox: Sandbox) -> None:

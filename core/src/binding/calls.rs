@@ -8,7 +8,6 @@ use crate::locks::current_owners;
 use crate::op::{AcquireOptions, Op, Outcome};
 use crate::runtime::Subscription;
 use crate::stats::{Estimate, WaitStats};
-use crate::values::Value;
 use crate::work::{Verdict, Work, WorkOutcome};
 
 #[doc(hidden)]
@@ -81,13 +80,5 @@ impl WaitStats {
     /// Returns statistics with only the fields that [`success_probability`](WaitStats::success_probability) needs.
     pub fn with_estimate(waits: u64, (mean, stddev): (f64, f64)) -> WaitStats {
         WaitStats { count: waits, estimate: Estimate { mean, stddev }, ..WaitStats::default() }
-    }
-}
-
-#[doc(hidden)]
-impl Value {
-    /// The same as `delete(None)`. It remains because 0.1.2 exported it.
-    pub fn delete_persistent(&self) -> Op<bool> {
-        self.delete(None)
     }
 }

@@ -50,7 +50,7 @@
 //! its causes**, because the core recognizes an outage by searching that text for its own errors (`runtime/outage_errors.rs`). If your
 //! language's log can carry an exception, call `complete_unlogged` instead, and log its line as an error.
 //!
-//! For a single run of a job, step 1 is `begin_or_skip`, also `within` the enclosing ids, and step 2 is `OnceRun::start`. It ends with `succeed`,
+//! For a single run of a job, step 1 is `begin`, also `within` the enclosing ids, and step 2 is `OnceRun::start`. It ends with `succeed`,
 //! or with a release if it has failed. If a signal has stopped it, call `note_planned_stop` before the release.
 //!
 //! # Closing and exiting

@@ -36,17 +36,13 @@ pub struct Access {
     pub create: Result<()>,
     /// Permission to delete a child.
     pub delete: Result<()>,
-    /// Permission to create a child that is a container, as missing parents are created. `UNSUPPORTED` on servers without
-    /// containers, such as ClickHouse Keeper, where missing parents are created as persistent nodes.
+    /// Permission to create a child that is a container, as missing parents are created.
     pub container: Result<()>,
     /// The number of the next sequential child: how many children were created so far. From 2,147,483,647 on the sequence of a
     /// lock's directory is used up. 0 if the client may not read the node, because ZooKeeper hides the number then, from 3.8.4
     /// and 3.9.2.
     pub next_number: u32,
 }
-
-const NO_CONTAINERS: &str =
-    "the servers have no containers: missing parents are created as persistent nodes, which stay";
 
 /// The sign bit of a sequence number, which a node's Stat does not reveal.
 const SEQUENCE_SIGN_BIT: u32 = 1 << 31;
@@ -68,10 +64,6 @@ async fn try_permissions(link: &Link, path: &ZnodePath) -> Result<Access, Fault>
         Err(Fault::Refused(refusal)) => Ok(Err(refusal.into_error(&format!("{what} {nearest}")))),
         outcome => outcome.map(Ok),
     };
-    let container = match link.has_containers() {
-        true => dry_run(link, vec![create(NodeMode::Container)], &absent).await,
-        false => Err(Fault::Refused(Refusal::Other(NO_CONTAINERS.to_owned()))),
-    };
     let dry_run = async |writes: Vec<Write<'_>>| dry_run(link, writes, &absent).await;
     let overflowed = next_number | SEQUENCE_SIGN_BIT;
     let negative = format!("{node}{:010}", overflowed.cast_signed());
@@ -84,7 +76,7 @@ async fn try_permissions(link: &Link, path: &ZnodePath) -> Result<Access, Fault>
         list: verdict("listing", link.children(nearest).await.map(drop))?,
         create: verdict("creating a node in", dry_run(vec![create(NodeMode::Ephemeral)]).await)?,
         delete: verdict("deleting a node in", dry_run(vec![create(NodeMode::Persistent), delete]).await)?,
-        container: verdict("creating a container in", container)?,
+        container: verdict("creating a container in", dry_run(vec![create(NodeMode::Container)]).await)?,
         next_number,
     })
 }

@@ -140,7 +140,7 @@ impl Client {
     /// # use std::time::Duration;
     /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
     /// let nightly = client.once("/jobs/report").every(Duration::from_secs(24 * 3600));
-    /// if let zkcoord::Turn::Run(run) = nightly.begin().timeout(Duration::ZERO).await? {
+    /// if let Ok(run) = nightly.begin().timeout(Duration::ZERO).await? {
     ///     println!("writing the report");
     ///     run.succeed().await?;
     /// }

@@ -18,7 +18,6 @@ use std::time::Duration;
 
 use arc_swap::ArcSwapOption;
 use futures_util::future::join_all;
-use zkcoord_at_exit::at_exit;
 
 use super::close::{WeakClient, close_all, drain, grace};
 use crate::error::ErrorCode;
@@ -52,7 +51,7 @@ pub(super) fn register(client: WeakClient) {
         let open = clients.filter(|client| client.is_open()).chain([&client]);
         Some(Arc::new(open.cloned().collect::<Vec<_>>()))
     });
-    at_exit(on_process_exit);
+    crate::runtime::at_exit(on_process_exit);
     #[cfg(feature = "testing")]
     zkcoord_memory_server::set_expiry_hook(super::expiry::before_expiry);
 }

@@ -202,9 +202,7 @@ impl Fairness {
     /// Records the node's child counts, and schedules a pause if they show that another client has asked for a turn.
     pub(super) fn observe_children(&mut self, children: Children, now: BootInstant) {
         let before = self.seen.replace((children, now));
-        // Ignore the counts unless `pzxid` has changed too. On ClickHouse Keeper, they also change when a child such as a
-        // dedupe record is merely written, which would look like a request for a turn.
-        let Some((before, at)) = before.filter(|(before, _)| before.pzxid != children.pzxid) else { return };
+        let Some((before, at)) = before else { return };
         let longest = match at.until(now) < RECENT_STAT_AGE {
             true => MAX_PAUSE_EXPONENT,
             // Don't pause if the node was written since the request, because the client that asked has probably had its turn.

@@ -21,8 +21,6 @@ pub(super) enum Node<M: Model> {
         children: Option<Children>,
         /// The node was empty when it was read, so it may be a container, which the server deletes after its last child.
         may_be_container: bool,
-        /// Whether the node is only a placeholder for a deleted one (`session/link/containers.rs`).
-        is_placeholder: bool,
     },
 }
 
@@ -108,14 +106,7 @@ impl<M: Model> Node<M> {
     pub(super) fn read(state: M::State, entry: &Entry) -> Node<M> {
         let Entry { version, czxid, children, .. } = *entry;
         let may_be_container = entry.data.is_empty();
-        Node::Present {
-            state,
-            version,
-            czxid: Some(czxid),
-            children: Some(children),
-            may_be_container,
-            is_placeholder: entry.stat().is_placeholder(),
-        }
+        Node::Present { state, version, czxid: Some(czxid), children: Some(children), may_be_container }
     }
 
     /// Returns whether `entry` is this node, rather than one that has replaced it.
@@ -125,10 +116,6 @@ impl<M: Model> Node<M> {
 
     pub(super) fn may_be_container(&self) -> bool {
         matches!(self, Node::Present { may_be_container: true, .. })
-    }
-
-    pub(super) fn is_placeholder(&self) -> bool {
-        matches!(self, Node::Present { is_placeholder: true, .. })
     }
 
     /// Returns the version of the node, unless the node is absent.
@@ -160,7 +147,7 @@ impl<M: Model> Node<M> {
             (None, Node::Present { version: -2, czxid, .. }) => (0, *czxid, None),
             (None, Node::Present { version, czxid, .. }) => (version.wrapping_add(1), *czxid, None),
         };
-        Node::Present { state, version, czxid, children, may_be_container: false, is_placeholder: false }
+        Node::Present { state, version, czxid, children, may_be_container: false }
     }
 
     /// Returns whether it is known that no child of this node has ever been deleted.

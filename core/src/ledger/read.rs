@@ -27,7 +27,7 @@ impl<M: Model> Ledger<M> {
         retry: Retry,
     ) -> Result<(M::State, Option<i32>)> {
         let node = self.read_node(context, retry, true).await?;
-        Ok((self.state_of(&node), node.version().filter(|_| !node.is_placeholder())))
+        Ok((self.state_of(&node), node.version()))
     }
 
     async fn read_node(&self, context: &Context, retry: Retry, latest: bool) -> Result<Node<M>> {

@@ -122,9 +122,6 @@ impl<M: Model> Ledger<M> {
             return Ok(true);
         }
         let Ok(link) = session.link().await else { return Ok(false) };
-        if !link.may_have_containers() {
-            return Ok(true);
-        }
         // Without a dedupe record, nothing has kept the node from being deleted, so check that it is still the node that was
         // read. The servers may have deleted the container, and a new counter at its path could have the same version.
         let is_same = async {

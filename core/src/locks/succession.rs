@@ -305,14 +305,9 @@ impl OwnPosition {
                 }
                 return true;
             }
-            // Keep deferring creates only if the server supports `create2` (step 5). Without it, probe nodes use up sequence
-            // numbers between the batched creates, so the new nodes would not be adjacent anyway
-            // (`session/group_commit/write.rs`).
-            (Next::NotAdjacent(position), Some(link))
-                if link.has_create2()
-                    && position
-                        .upgrade()
-                        .is_some_and(|position| position.number - self.number <= MAX_GAP) =>
+            // Keep deferring creates (step 5).
+            (Next::NotAdjacent(position), Some(_))
+                if position.upgrade().is_some_and(|position| position.number - self.number <= MAX_GAP) =>
             {
                 regains_lock_soon = true;
             }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::{Once, Turn};
+use super::Once;
 use crate::error::{Error, Result};
 use crate::locks::{Guard, unique_owner};
 use crate::work::RELEASE_TIMEOUT;
@@ -33,7 +33,7 @@ impl Once {
         F: Future<Output = Result<T, E>>,
         E: From<Error>,
     {
-        let Turn::Run(run) = self.begin().timeout(timeout).await? else { return Ok(None) };
+        let Ok(run) = self.begin().timeout(timeout).await? else { return Ok(None) };
         let owner = unique_owner();
         run.start(owner, true)?;
         let result = match RunningFunction::new(run.guard(), owner, job) {

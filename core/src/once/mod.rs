@@ -41,7 +41,7 @@ mod status;
 mod watch;
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use tracing::Instrument;
 
@@ -72,7 +72,6 @@ pub(crate) use record::{Progress, Record};
 pub use run::OnceRun;
 use schedule::Zone;
 pub use schedule::scheduled_times;
-use skip::Answer;
 pub use skip::{Skip, SkipReason};
 pub use status::JobStatus;
 
@@ -84,17 +83,15 @@ pub use status::JobStatus;
 /// # Examples
 /// ```no_run
 /// # use std::time::Duration;
-/// use zkcoord::Turn;
 ///
 /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
 /// let nightly = client.once("/jobs/report").every(Duration::from_secs(24 * 3600));
 /// match nightly.begin().timeout(Duration::ZERO).await? {
-///     Turn::Run(run) => {
+///     Ok(run) => {
 ///         println!("writing the report with fencing token {}", run.guard().token());
 ///         run.succeed().await?;
 ///     }
-///     Turn::Running { by, .. } => println!("{by} is writing it"),
-///     Turn::Done { by, .. } => println!("{by} has written it"),
+///     Err(skip) => println!("the report is {}, by {}", skip.why.name(), skip.by),
 /// }
 /// # Ok(()) }
 /// ```
@@ -115,30 +112,6 @@ pub struct Once {
 }
 
 debug_fields!(Once, path, every, schedule, counted);
-
-/// The answer to a client that asked to run a job.
-#[derive(Debug)]
-pub enum Turn {
-    /// The caller runs the job now.
-    Run(OnceRun),
-    /// Another client is running it.
-    Running {
-        /// The identity of that client.
-        by: String,
-        /// The time at which it began.
-        since: SystemTime,
-    },
-    /// No run is due. If [`max_delay`](Once::max_delay) skips a job that has failed or never run, `by` is empty and `since` is the
-    /// skipped time.
-    ///
-    /// A job that is paused, backing off or given up is not due either. [`Once::begin_or_skip`] tells these apart.
-    Done {
-        /// The identity of the client that ran it.
-        by: String,
-        /// The time at which that run began.
-        since: SystemTime,
-    },
-}
 
 impl Once {
     pub(crate) fn new(context: SharedContext, path: Result<ZnodePath>) -> Once {
@@ -176,10 +149,10 @@ impl Once {
         self.checked().map(|(path, _)| path.as_str())
     }
 
-    /// Asks for the turn to run the job.
+    /// Asks for the turn to run the job. Returns the run, or the reason why the caller is to skip it.
     ///
     /// While another client runs it, this waits for the outcome, and takes over if that client fails or dies. With a
-    /// [timeout](Op::timeout) it then returns [`Turn::Running`]; with a timeout of 0 it does so at once. It also waits for the next
+    /// [timeout](Op::timeout) it then skips with [`SkipReason::Running`]; with a timeout of 0 it does so at once. It also waits for the next
     /// of a failed job's [attempts](Once::attempts), if that is due within the timeout.
     ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
@@ -198,46 +171,19 @@ impl Once {
     /// # Examples
     /// ```no_run
     /// # use std::time::Duration;
-    /// # use zkcoord::Turn;
     /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
     /// // Stands by for an hour, in case the host that runs the job dies.
     /// let nightly = client.once("/jobs/report").every(Duration::from_secs(24 * 3600));
-    /// if let Turn::Run(run) = nightly.begin().timeout(Duration::from_secs(3600)).await? {
-    ///     println!("writing the report");
-    ///     run.succeed().await?;
+    /// match nightly.begin().timeout(Duration::from_secs(3600)).await? {
+    ///     Ok(run) => {
+    ///         println!("writing the report");
+    ///         run.succeed().await?;
+    ///     }
+    ///     Err(skip) => println!("the report is {}", skip.why.name()),
     /// }
     /// # Ok(()) }
     /// ```
-    pub fn begin(&self) -> Op<Turn> {
-        self.ask(Turn::of, |turn| match turn {
-            Turn::Run(run) => Some(run),
-            Turn::Running { .. } | Turn::Done { .. } => None,
-        })
-    }
-
-    /// Asks for the turn as [`begin`](Once::begin) does, and returns the exact reason if the caller is not to run the job.
-    ///
-    /// # Errors
-    /// As for [`begin`](Once::begin).
-    ///
-    /// # Cancel safety
-    /// As for [`begin`](Once::begin).
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// match client.once("/jobs/migrations").key("add-invoices").attempts(3).begin_or_skip().await? {
-    ///     Ok(run) => run.succeed().await?,
-    ///     Err(skip) if skip.why == zkcoord::SkipReason::Done => {}
-    ///     Err(skip) => eprintln!("the migration is {}", skip.why.name()),
-    /// }
-    /// # Ok(()) }
-    /// ```
-    pub fn begin_or_skip(&self) -> Op<Result<OnceRun, Skip>> {
-        self.ask(|answer| answer, |answer| answer.as_ref().ok())
-    }
-
-    fn ask<T: Send + 'static>(&self, convert: fn(Answer) -> T, run_of: fn(&T) -> Option<&OnceRun>) -> Op<T> {
+    pub fn begin(&self) -> Op<Result<OnceRun, Skip>> {
         Op::attempt(|| {
             let (nodes, policy) = self.nodes()?;
             let mutex = self.mutex(&nodes);
@@ -260,11 +206,11 @@ impl Once {
                             Run::Skipped
                         });
                     }
-                    answer.map(convert)
+                    answer
                 }
             };
             let asking = Op::new(&runtime, turn).observed(move |outcome, _| {
-                if let Some(run) = outcome.as_ref().ok().and_then(run_of) {
+                if let Ok(Ok(run)) = outcome {
                     run.deliver();
                 }
             });

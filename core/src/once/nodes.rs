@@ -251,8 +251,7 @@ impl Nodes {
     }
 
     /// Returns the leader's time, by creating a temporary child under the record or else under one of its ancestors. The
-    /// ancestors are tried from the root down, because the nearest one may be the placeholder of a deleted value, and giving it a
-    /// child would make that value reappear.
+    /// ancestors are tried from the root down, because the nearer ones are more likely to be missing too.
     pub(super) async fn time(&self) -> Result<Option<i64>> {
         let nodes: Vec<_> = [self.record.as_str(), ""].into_iter().chain(self.record.ancestors()).collect();
         for node in nodes {

@@ -2,17 +2,18 @@
 
 use std::time::SystemTime;
 
-use super::{OnceRun, Turn};
+use super::OnceRun;
 
-/// The answer to a client that is not to run a job. Returned by [`Once::begin_or_skip`](super::Once::begin_or_skip).
+/// The answer to a client that is not to run a job. Returned by [`Once::begin`](super::Once::begin).
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Skip {
     /// The reason.
     pub why: SkipReason,
-    /// The identity of the client that began the last run, or that paused the job. Empty as for [`Turn::Done`].
+    /// The identity of the client that began the last run, or that paused the job. Empty if
+    /// [`max_delay`](super::Once::max_delay) skips a job that has failed or never run.
     pub by: String,
-    /// The time at which it did so.
+    /// The time at which it did so, or the skipped time if `by` is empty.
     pub since: SystemTime,
 }
 
@@ -52,15 +53,3 @@ impl SkipReason {
 
 /// The outcome of a call that asks for the turn.
 pub(super) type Answer = Result<OnceRun, Skip>;
-
-impl Turn {
-    /// Converts an answer to the public `Turn`. All skip reasons but `Running` map to `Done`, because adding variants to `Turn`
-    /// would break programs that match on it exhaustively.
-    pub(super) fn of(answer: Answer) -> Turn {
-        match answer {
-            Ok(run) => Turn::Run(run),
-            Err(Skip { why: SkipReason::Running, by, since }) => Turn::Running { by, since },
-            Err(Skip { by, since, .. }) => Turn::Done { by, since },
-        }
-    }
-}

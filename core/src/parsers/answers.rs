@@ -6,7 +6,7 @@
 
 use std::ops::Range;
 
-use async_net::Checker;
+use zkcoord_platform::Checker;
 
 use crate::error::{Error, ErrorCode, Result};
 

@@ -45,6 +45,7 @@ pub(crate) use outage_errors::OutageErrors;
 pub(crate) use owned_task::OwnedTask;
 pub(crate) use process::{Process, ProcessBound};
 pub use subscription::Subscription;
+pub(crate) use zkcoord_platform::at_exit;
 
 use deferred::DeferredQueues;
 use park::PollFn;

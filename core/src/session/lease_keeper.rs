@@ -64,9 +64,6 @@ pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     /// the loss yet.
     fn is_retained(&self) -> bool;
 
-    /// Returns whether the node still has unreleased guards, even if the lock is lost.
-    fn has_guards(&self) -> bool;
-
     /// Notes that the node is being watched. Returns `false` if it was already.
     fn begin_watch(&self) -> bool;
 
@@ -171,7 +168,7 @@ impl LeaseKeeper {
     }
 
     /// Returns all held nodes.
-    pub(super) fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
+    fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
         let held = self.held.lock();
         in_grant_order(held.leased.values().chain(held.provisional.values()).cloned())
     }
@@ -356,10 +353,7 @@ fn should_lift_cap(link: &Link) -> bool {
         let has_recent_write = !link.lease().needs_heartbeat(None, timeout / 8);
         has_recent_write && link.write_latency().is_some_and(|latency| latency < timeout / 40)
     };
-    link.resumes_sessions()
-        && link.age() > timeout / 4
-        && link.lease().is_capped_by_long_silence()
-        && is_fast()
+    link.age() > timeout / 4 && link.lease().is_capped_by_long_silence() && is_fast()
 }
 
 /// Ends a healthy link once its requests are answered, so that no write is left with an unknown outcome. New calls wait for the

@@ -27,10 +27,6 @@ impl LostNodes {
         self.nodes.lock().remove(node);
     }
 
-    pub(super) fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
-        self.nodes.lock().values().cloned().collect()
-    }
-
     /// Returns the lost nodes in `directory` that may be deleted: they are not retained, and their loss handlers have returned.
     pub(super) fn deletable_in(&self, directory: &ZnodePath) -> Vec<Arc<str>> {
         let lost = self.nodes.lock();

@@ -55,8 +55,7 @@ impl Plan {
         let idle: BTreeSet<_> = silent.iter().filter(has_none).cloned().collect();
         let active = workers - &idle;
         let mut next = if idle == *silent { self.next(&active) } else { self.assign_free(&active) };
-        // Include the workers without shards, because a worker running zkcoord 0.1.0 would overwrite a plan that omits any
-        // worker.
+        // Include the workers without shards, because other workers overwrite a plan that omits any worker.
         next.workers.extend(idle.into_iter().map(|name| (name, BTreeSet::new())));
         next
     }

@@ -28,7 +28,8 @@ pub(super) async fn silent_workers(
         link.multi(&[answer]).await.map_err(|failed| failed.fault)?;
         entries = read(link, group, workers).await?;
     }
-    // Assume that a worker whose node was never rewritten is alive. It may be running zkcoord 0.1.0, which never answers.
+    // Assume that a worker whose node was never rewritten is alive. It may have just joined, and all workers
+    // must judge alike, or they would overwrite each other's plans.
     let alive = entries.into_iter().filter(|(_, entry)| has_answered(entry) || entry.version == 0);
     Ok(workers - &alive.map(|(name, _)| name.clone()).collect())
 }

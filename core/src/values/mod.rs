@@ -73,8 +73,8 @@ pub struct Stored {
 }
 
 impl Stored {
-    fn of(entry: Entry) -> Option<Stored> {
-        (!entry.stat().is_placeholder()).then_some(Stored { data: entry.data, version: entry.version })
+    fn of(entry: Entry) -> Stored {
+        Stored { data: entry.data, version: entry.version }
     }
 }
 
@@ -114,7 +114,7 @@ impl Value {
     /// # Ok(()) }
     /// ```
     pub fn get(&self) -> Op<Option<Stored>> {
-        self.op(|call| async move { Ok(call.get().await?.and_then(Stored::of)) })
+        self.op(|call| async move { Ok(call.get().await?.map(Stored::of)) })
     }
 
     /// Returns the value as the connected server has it, which may lag behind changes that other servers have acknowledged. One round
@@ -127,7 +127,7 @@ impl Value {
     /// # Ok(()) }
     /// ```
     pub fn get_stale(&self) -> Op<Option<Stored>> {
-        self.op(|call| async move { Ok(call.get_stale().await?.and_then(Stored::of)) })
+        self.op(|call| async move { Ok(call.get_stale().await?.map(Stored::of)) })
     }
 
     /// Returns the sorted names of the node's children; none if the node is missing. Linearizability, errors and cancel safety are

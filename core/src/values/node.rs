@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join};
 
-use crate::session::containers::{MARKER_CHILD, Placeholder};
+use crate::session::containers::MARKER_CHILD;
 use crate::session::{Fault, Link, MultiFault, NodeMode, Refusal, Stat, Write, Written};
 
 /// The reason that an error gives for [`Attempt::Unmarked`].
@@ -25,7 +25,6 @@ pub(crate) struct Node<'a> {
 enum Kind {
     Unread,
     Missing,
-    Placeholder,
     /// The node may be a container, so a write must add the marker child [`MARKER_CHILD`] to stop the servers from deleting it.
     Directory,
     /// The node already has the marker child.
@@ -65,11 +64,9 @@ impl<'a> Node<'a> {
             }
             found => found?.stat,
         };
-        let kind = if found.is_placeholder() {
-            Kind::Placeholder
-        } else if marker?.is_some() {
+        let kind = if marker?.is_some() {
             Kind::Kept
-        } else if found.is_directory() && link.may_have_containers() {
+        } else if found.is_directory() {
             Kind::Directory
         } else {
             Kind::Plain
@@ -85,20 +82,15 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// Returns `None` if the node counts as missing, or was not read.
+    /// Returns `None` if the node is missing, or was not read.
     pub(crate) fn stat(&self) -> Option<Stat> {
-        self.found.filter(|_| !self.is_placeholder())
+        self.found
     }
 
-    pub(crate) fn is_placeholder(&self) -> bool {
-        self.kind == Kind::Placeholder
-    }
-
-    /// Returns whether [`apply`](Node::apply) should need only one transaction: the node is not a placeholder, and has no
-    /// children other than its marker.
+    /// Returns whether [`apply`](Node::apply) should need only one transaction: the node has no children other than its marker.
     pub(crate) fn is_plain(&self) -> bool {
         let markers = usize::from(self.kind == Kind::Kept);
-        !self.is_placeholder() && self.found.is_none_or(|stat| stat.children.count <= markers)
+        self.found.is_none_or(|stat| stat.children.count <= markers)
     }
 
     /// Predicts the node's state after the guard's pending writes, assuming that each write to a child deletes it. `is_written`
@@ -121,10 +113,9 @@ impl<'a> Node<'a> {
         checks: &[Write<'_>],
         write: &Write<'_>,
     ) -> Result<Attempt, MultiFault> {
-        let (kept, placeholder) = (format!("{}/{MARKER_CHILD}", self.path), Placeholder::at(self.path));
+        let kept = format!("{}/{MARKER_CHILD}", self.path);
         let keep = Write::Create { path: &kept, data: b"", mode: NodeMode::Persistent };
         let (before, after) = match (write, self.kind) {
-            (Write::Create { .. }, Kind::Placeholder) => (placeholder.delete().to_vec(), vec![keep]),
             (Write::Create { path, data, .. }, _) if link.create_needs_marker(path, data) => {
                 (vec![], vec![keep])
             }
@@ -133,7 +124,7 @@ impl<'a> Node<'a> {
             (Write::Delete { .. }, Kind::Kept) => {
                 (vec![Write::Delete { path: &kept, version: None }], vec![])
             }
-            (Write::Delete { .. }, Kind::Missing | Kind::Placeholder) => {
+            (Write::Delete { .. }, Kind::Missing) => {
                 link.multi(checks).await?;
                 return Err(MultiFault {
                     fault: Fault::Refused(Refusal::NoNode),
@@ -146,7 +137,7 @@ impl<'a> Node<'a> {
         let own = checks.len() + before.len();
         match (write, self.kind) {
             (Write::Delete { .. }, Kind::Directory | Kind::Kept) => link.note_directory_delete(self.path),
-            (Write::Set { .. }, _) if after.is_empty() && link.may_have_containers() => {
+            (Write::Set { .. }, _) if after.is_empty() => {
                 return self.set_then_mark(link, &writes).await;
             }
             _ => {}
@@ -157,7 +148,7 @@ impl<'a> Node<'a> {
         };
         match (refusal, write) {
             (Refusal::NotEmpty, Write::Delete { .. })
-                if member == own && self.delete_placeholders(link).await? =>
+                if member == own && self.has_become_childless(link).await? =>
             {
                 Ok(Attempt::ReadAgain(refusal.clone()))
             }
@@ -224,16 +215,14 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// Deletes the node's children if they are all placeholders, so that the node itself can be deleted. Returns whether to retry
-    /// that delete.
-    async fn delete_placeholders(&self, link: &Link) -> Result<bool, MultiFault> {
-        let mut names = match link.children(self.path).await {
+    /// Returns whether the children that made a delete fail are gone, so that it is worth another attempt.
+    async fn has_become_childless(&self, link: &Link) -> Result<bool, MultiFault> {
+        let names = match link.children(self.path).await {
             Err(Fault::Refused(refusal)) => return Ok(refusal == Refusal::NoNode),
             names => names.map_err(MultiFault::whole)?,
         };
         // Ignore the marker child if the node is readable, because the next attempt will find the marker and delete it too. For
         // an unread node it would not, so the marker counts as a real child.
-        names.retain(|name| name != MARKER_CHILD || self.found.is_none());
-        link.delete_placeholders(self.path, &names).await.map_err(MultiFault::whole)
+        Ok(names.iter().all(|name| name == MARKER_CHILD && self.found.is_some()))
     }
 }

@@ -52,7 +52,7 @@ impl ValueWatch {
     pub fn next(&self) -> Op<Option<Stored>> {
         Op::attempt(|| {
             let (context, path) = self.value.checked()?;
-            Ok(self.watcher.get()?.next(context, path, |_, entry| Ok(entry.and_then(Stored::of))))
+            Ok(self.watcher.get()?.next(context, path, |_, entry| Ok(entry.map(Stored::of))))
         })
     }
 }

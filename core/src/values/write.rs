@@ -84,7 +84,7 @@ async fn resolve(
         return unknown("other clients write the node too");
     }
     loop {
-        let Some(now) = call.get().await?.filter(|now| !now.stat().is_placeholder()) else {
+        let Some(now) = call.get().await? else {
             return unknown("the node is missing");
         };
         if before.stat().is_none_or(|before| (before.czxid, before.version) != (now.czxid, now.version)) {

@@ -6,7 +6,7 @@ mod damage;
 use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, size};
-use zkcoord::{Client, ErrorCode, Lookup, Op, Result, Turn};
+use zkcoord::{Client, ErrorCode, Lookup, Op, Result};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -102,7 +102,7 @@ fn a_miss_guard_bears_any_bytes() {
 #[test]
 fn a_job_bears_any_bytes() {
     let call = |client: &Client, path: &str| match outcome(client.once(path).every(HOUR).begin())? {
-        Turn::Run(run) => outcome(run.succeed()).map(drop),
+        Ok(run) => outcome(run.succeed()).map(drop),
         _ => Ok(()),
     };
     any_bytes(call, child("record"), &[]);

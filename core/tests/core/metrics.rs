@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use zkcoord::{Client, ErrorCode, Lookup, Turn};
+use zkcoord::{Client, ErrorCode, Lookup, Skip, SkipReason};
 use zkcoord_testkit::{Op, eventually};
 
 use crate::support::{Sandbox, TIMEOUT, expire_while_cut_off, granted, started};
@@ -165,7 +165,7 @@ fn a_run_counts_when_it_ends() {
     let client = sandbox.client();
     let job = client.once("/job").name("a");
     let run = || match job.begin().wait().unwrap() {
-        Turn::Run(run) => run,
+        Ok(run) => run,
         turn => panic!("{turn:?}"),
     };
     run().withdraw().wait().unwrap();
@@ -175,7 +175,7 @@ fn a_run_counts_when_it_ends() {
     assert_eq!(counts(&client, RUNS, "a"), "failed=1 skipped=1");
     assert!(failed.succeed().wait().is_err());
     run().succeed().wait().unwrap();
-    assert!(matches!(job.begin().wait().unwrap(), Turn::Done { .. }));
+    assert!(matches!(job.begin().wait().unwrap(), Err(Skip { why: SkipReason::Done, .. })));
     assert_eq!(counts(&client, RUNS, "a"), "succeeded=1 failed=1 skipped=2");
 }
 

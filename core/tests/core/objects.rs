@@ -3,7 +3,7 @@
 use std::time::{Duration, SystemTime};
 
 use crate::support::{Sandbox, TIMEOUT, is_waiting};
-use zkcoord::{Client, Depth, ErrorCode, Lookup, ObjectInfo, Scheme, Turn};
+use zkcoord::{Client, Depth, ErrorCode, Lookup, ObjectInfo, Scheme};
 use zkcoord_testkit::{Op, shared};
 
 /// The parts of an object that do not depend on the time.
@@ -28,7 +28,7 @@ fn all_kinds_of_objects_are_listed_with_their_holders_and_waiters() {
     let _writer = write.write().acquire().wait().unwrap();
     let _permits = holder.semaphore("/limits/gpus", 5).acquire(2).wait().unwrap();
     let _leader = holder.election("/leader").campaign().wait().unwrap();
-    let Turn::Run(run) = holder.once("/jobs/report").begin().wait().unwrap() else { panic!() };
+    let Ok(run) = holder.once("/jobs/report").begin().wait().unwrap() else { panic!() };
     run.succeed().wait().unwrap();
     let _running = holder.once("/jobs/import").key("2026-12").begin().wait().unwrap();
     holder.counter("/counters/runs").add(42).wait().unwrap();
@@ -104,7 +104,7 @@ fn the_children_of_a_path_are_listed_with_the_directories_among_them() {
 fn a_lock_at_the_path_of_a_job_is_listed_beside_it() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let Turn::Run(run) = client.once("/report").begin().wait().unwrap() else { panic!() };
+    let Ok(run) = client.once("/report").begin().wait().unwrap() else { panic!() };
     run.succeed().wait().unwrap();
     let _guard = client.mutex("/report").acquire().wait().unwrap();
     for depth in [Depth::Children, Depth::All] {

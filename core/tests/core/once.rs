@@ -3,17 +3,16 @@
 use std::time::{Duration, SystemTime};
 
 use crate::support::{
-    DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, expire_session_while_cut_off, expire_while_cut_off,
-    is_waiting, lose_while_cut_off,
+    DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, expire_while_cut_off, is_waiting, lose_while_cut_off,
 };
-use zkcoord::{Client, Counted, ErrorCode, Once, OnceRun, State, Turn};
+use zkcoord::{Client, Counted, ErrorCode, Once, OnceRun, Skip, SkipReason, State};
 use zkcoord_testkit::eventually;
 use zkcoord_testkit::{Frame, Op};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
 /// Asks for the turn without waiting for another client. A busy server may not answer at the first time.
-pub(crate) fn ask(job: &Once) -> Turn {
+pub(crate) fn ask(job: &Once) -> Result<OnceRun, Skip> {
     let mut answer = None;
     let is_answered = eventually(TIMEOUT, || {
         let outcome = job.begin().timeout(Duration::ZERO).wait();
@@ -26,7 +25,7 @@ pub(crate) fn ask(job: &Once) -> Turn {
 
 pub(crate) fn run(job: &Once) -> OnceRun {
     match job.begin().timeout(TIMEOUT).wait().unwrap() {
-        Turn::Run(run) => run,
+        Ok(run) => run,
         turn => panic!("{turn:?}"),
     }
 }
@@ -45,13 +44,15 @@ fn a_job_that_succeeded_is_done_for_every_client_until_the_next_period() {
     run(&mine).succeed().wait().unwrap();
     for job in [&mine, &other] {
         match ask(job) {
-            Turn::Done { by, since } => assert!(by == "a" && before < since && since < SystemTime::now()),
+            Err(Skip { why: SkipReason::Done, by, since, .. }) => {
+                assert!(by == "a" && before < since && since < SystemTime::now());
+            }
             turn => panic!("{turn:?}"),
         }
     }
     // For a shorter period, the next run is due sooner.
     let often = clients[1].once("/jobs/report").every(Duration::from_millis(200));
-    assert!(eventually(TIMEOUT, || matches!(ask(&often), Turn::Run(_))));
+    assert!(eventually(TIMEOUT, || ask(&often).is_ok()));
 }
 
 #[test]
@@ -60,10 +61,10 @@ fn a_run_that_failed_is_made_up_for_unless_it_counts_from_its_start() {
     let client = sandbox.client();
     let job = client.once("/job").every(HOUR);
     drop(run(&job));
-    assert!(eventually(TIMEOUT, || matches!(ask(&job), Turn::Run(_))));
+    assert!(eventually(TIMEOUT, || ask(&job).is_ok()));
     let started = client.once("/started").counted(Counted::Start);
     drop(run(&started));
-    assert!(eventually(TIMEOUT, || matches!(ask(&started), Turn::Done { .. })));
+    assert!(eventually(TIMEOUT, || matches!(ask(&started), Err(Skip { why: SkipReason::Done, .. }))));
 }
 
 #[test]
@@ -73,19 +74,17 @@ fn a_client_that_waits_takes_over_from_one_that_dies_and_learns_of_a_success() {
     let (first, second) = (sandbox.client_through(&proxy), sandbox.client());
     let (mine, standby) = (first.once("/job"), second.once("/job"));
     let dying = run(&mine);
-    assert!(matches!(ask(&standby), Turn::Running { .. }));
+    assert!(matches!(ask(&standby), Err(Skip { why: SkipReason::Running, .. })));
     let soon = standby.begin().timeout(2 * DEADLINE).wait().unwrap();
-    assert!(matches!(soon, Turn::Running { .. }), "{soon:?}");
+    assert!(matches!(soon, Err(Skip { why: SkipReason::Running, .. })), "{soon:?}");
     let mut waiting = standby.begin();
     assert!(is_waiting(&mut waiting));
     expire_while_cut_off(&first, &proxy, || {
-        let Turn::Run(run) = waiting.wait_for(TIMEOUT).unwrap().unwrap() else {
-            panic!("nobody runs the job")
-        };
+        let Ok(run) = waiting.wait_for(TIMEOUT).unwrap().unwrap() else { panic!("nobody runs the job") };
         let mut third = standby.begin();
         assert!(is_waiting(&mut third));
         run.succeed().wait().unwrap();
-        assert!(matches!(third.wait_for(TIMEOUT), Some(Ok(Turn::Done { .. }))));
+        assert!(matches!(third.wait_for(TIMEOUT), Some(Ok(Err(Skip { why: SkipReason::Done, .. })))));
     });
     assert_eq!(dying.succeed().timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::LockLost);
 }
@@ -98,7 +97,7 @@ fn a_client_that_waited_for_a_run_longer_than_the_period_does_not_repeat_it() {
     let mut waiting = job.begin();
     assert!(waiting.wait_for(Duration::from_secs(5)).is_none());
     long.succeed().wait().unwrap();
-    assert!(matches!(waiting.wait_for(TIMEOUT), Some(Ok(Turn::Done { .. }))));
+    assert!(matches!(waiting.wait_for(TIMEOUT), Some(Ok(Err(Skip { why: SkipReason::Done, .. })))));
     run(&job).succeed().wait().unwrap();
 }
 
@@ -109,13 +108,13 @@ fn keys_run_once_each_and_at_the_same_time_until_they_are_forgotten() {
     let job = |key: &str| client.once("/migrations").key(key);
     let runs = ["1", "2 ü", "a/b", "a%2Fb", "\0\n\u{1f512}", &"x".repeat(5000)].map(|key| run(&job(key)));
     runs.iter().for_each(|run| run.succeed().wait().unwrap());
-    assert!(matches!(ask(&job("1")), Turn::Done { .. }));
+    assert!(matches!(ask(&job("1")), Err(Skip { why: SkipReason::Done, .. })));
     assert_eq!(sandbox.children("/migrations").len(), 6);
-    assert!(matches!(ask(&job("a/b")), Turn::Done { .. }));
+    assert!(matches!(ask(&job("a/b")), Err(Skip { why: SkipReason::Done, .. })));
     job("1").forget().wait().unwrap();
     assert!(sandbox.children("/migrations/key=1").iter().all(|name| name == "lock"));
     run(&job("1")).succeed().wait().unwrap();
-    assert!(matches!(ask(&job("2 ü")), Turn::Done { .. }));
+    assert!(matches!(ask(&job("2 ü")), Err(Skip { why: SkipReason::Done, .. })));
 }
 
 #[test]
@@ -129,7 +128,7 @@ fn a_run_that_is_under_way_counts_although_the_job_is_forgotten() {
         let rule = is_reply_lost.then(|| proxy.swallow_reply(Op::Multi, 1));
         run.succeed().timeout(TIMEOUT).wait().unwrap();
         assert!(rule.is_none_or(|rule| rule.fired() == 1));
-        assert!(matches!(ask(&job), Turn::Done { .. }));
+        assert!(matches!(ask(&job), Err(Skip { why: SkipReason::Done, .. })));
         job.forget().timeout(TIMEOUT).wait().unwrap();
     }
 }
@@ -151,7 +150,7 @@ fn a_job_that_is_forgotten_while_a_client_asks_is_due() {
     other.forget().timeout(TIMEOUT).wait().unwrap();
     proxy.refuse(false);
     let turn = beginning.wait_for(TIMEOUT).unwrap().unwrap();
-    assert!(matches!(turn, Turn::Run(_)), "{turn:?}");
+    assert!(turn.is_ok(), "{turn:?}");
     assert_eq!(other.status().timeout(TIMEOUT).wait().unwrap().last_failure, None);
 }
 
@@ -208,12 +207,12 @@ fn no_lost_reply_makes_a_job_run_twice_or_fail() {
         let job = client.once(format!("/job{nth}")).every(HOUR);
         let rule = proxy.swallow_reply(Op::Multi, nth);
         let run = match job.begin().timeout(TIMEOUT).wait().unwrap() {
-            Turn::Run(run) => run,
+            Ok(run) => run,
             turn => panic!("{turn:?}"),
         };
         run.succeed().timeout(TIMEOUT).wait().unwrap();
         assert_eq!(rule.fired(), 1, "reply {nth}");
-        assert!(matches!(ask(&job), Turn::Done { .. }));
+        assert!(matches!(ask(&job), Err(Skip { why: SkipReason::Done, .. })));
     }
 }
 
@@ -225,16 +224,13 @@ fn a_turn_comes_with_a_lock_that_is_held_although_the_session_ended_on_the_way()
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
         let job = client.once(format!("/job{nth}-{counted:?}")).every(HOUR).counted(counted);
-        let session = client.session_id().unwrap();
         proxy.refuse_new();
         let rule = proxy.swallow_reply(Op::Multi, nth);
         let mut beginning = job.begin();
         assert!(beginning.wait_for(Duration::ZERO).is_none());
         assert!(rule.wait_fired(TIMEOUT));
-        expire_session_while_cut_off(session, &proxy, || assert!(is_waiting(&mut beginning)));
-        let Turn::Run(run) = beginning.wait_for(TIMEOUT).unwrap().unwrap() else {
-            panic!("nobody runs the job")
-        };
+        expire_while_cut_off(&client, &proxy, || assert!(is_waiting(&mut beginning)));
+        let Ok(run) = beginning.wait_for(TIMEOUT).unwrap().unwrap() else { panic!("nobody runs the job") };
         run.guard().check().unwrap();
         run.succeed().timeout(TIMEOUT).wait().unwrap();
     }
@@ -256,7 +252,7 @@ fn a_success_does_not_count_after_the_loss_of_the_lock_was_reported() {
     let outcome = early.or_else(|| succeeding.wait_for(TIMEOUT)).unwrap();
     assert_eq!(outcome.unwrap_err().code(), ErrorCode::LockLost);
     let again = job.begin().timeout(TIMEOUT).wait().unwrap();
-    assert!(matches!(again, Turn::Run(_)), "{again:?}");
+    assert!(again.is_ok(), "{again:?}");
 }
 
 #[test]
@@ -283,7 +279,7 @@ fn a_report_goes_on_although_its_run_is_dropped() {
     proxy.refuse(false);
     assert!(matches!(
         sandbox.client().once("/job").begin().timeout(TIMEOUT).wait().unwrap(),
-        Turn::Done { .. }
+        Err(Skip { why: SkipReason::Done, .. })
     ));
 }
 
@@ -309,7 +305,10 @@ fn a_finished_job_is_done_for_one_round_trip_and_without_its_mutex() {
         // Another client is deciding.
         let _taken = other.mutex(format!("{}/lock", job.path().unwrap())).acquire().wait().unwrap();
         proxy.clear_frames();
-        assert!(matches!(job.begin().timeout(TIMEOUT).wait().unwrap(), Turn::Done { .. }));
+        assert!(matches!(
+            job.begin().timeout(TIMEOUT).wait().unwrap(),
+            Err(Skip { why: SkipReason::Done, .. })
+        ));
         let count = |op| proxy.frames().iter().filter(|frame| Frame::is_request(frame, op)).count();
         assert_eq!([Op::GetData, Op::GetChildren, Op::Create].map(count), [reads, 0, 0]);
         assert!(count(Op::Multi) <= 1);

@@ -19,7 +19,7 @@ fn status(job: &Once) -> JobStatus {
 
 /// Returns why the job is skipped. The timeout is too short for a back-off.
 fn skipped(job: &Once) -> SkipReason {
-    job.begin_or_skip().timeout(Duration::from_secs(5)).wait().unwrap().unwrap_err().why
+    job.begin().timeout(Duration::from_secs(5)).wait().unwrap().unwrap_err().why
 }
 
 fn fail(job: &Once) {
@@ -150,7 +150,7 @@ fn a_pause_lets_a_run_finish_and_outlasts_a_forget() {
     running.succeed().wait().unwrap();
     assert!(status(&job).last_success.is_some());
     operator.forget().wait().unwrap();
-    let skip = job.begin_or_skip().wait().unwrap().unwrap_err();
+    let skip = job.begin().wait().unwrap().unwrap_err();
     assert_eq!((skip.why, skip.by.as_str(), status(&job).overdue), (SkipReason::Paused, "ops", false));
     operator.resume().wait().unwrap();
     assert!(sandbox.children("/job").iter().all(|name| name == "lock"));

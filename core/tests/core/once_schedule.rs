@@ -4,7 +4,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::once::{ask, connect, run};
 use crate::support::{Sandbox, TIMEOUT};
-use zkcoord::{Counted, JobStatus, Once, Turn, WorkOutcome, thread_owner};
+use zkcoord::{Counted, JobStatus, Once, Skip, SkipReason, WorkOutcome, thread_owner};
 use zkcoord_testkit::eventually;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -42,11 +42,11 @@ fn a_job_is_due_when_a_time_of_its_schedule_has_come_since_its_last_run() {
     assert_eq!((&done, done.overdue), (&status(&job), false));
     assert_eq!(since_1970(done.next_due.unwrap()).as_secs() % DAY.as_secs(), hour * 3600);
     write_record(&sandbox, "done", DAY / 4, Duration::ZERO);
-    assert!(matches!(ask(&job), Turn::Done { .. }));
+    assert!(matches!(ask(&job), Err(Skip { why: SkipReason::Done, .. })));
     write_record(&sandbox, "done", 3 * DAY, DAY);
     assert!(status(&job).overdue);
     run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
-    assert!(matches!(ask(&job), Turn::Done { .. }));
+    assert!(matches!(ask(&job), Err(Skip { why: SkipReason::Done, .. })));
     let (record, _) = sandbox.observer.data(&sandbox.path("/job/record")).unwrap().unwrap();
     assert!(record.starts_with(b"once 1 done "));
 }
@@ -59,9 +59,11 @@ fn a_call_shortly_before_a_time_waits_for_it() {
     let time = since_1970(SystemTime::now()).as_secs() + 4;
     let job =
         client.once("/job").schedule(format!("{} {} {} * * *", time % 60, time / 60 % 60, time / 3600 % 24));
-    let Turn::Run(run) = job.begin().timeout(TIMEOUT).wait().unwrap() else { panic!("skipped") };
+    let Ok(run) = job.begin().timeout(TIMEOUT).wait().unwrap() else { panic!("skipped") };
     run.succeed().timeout(TIMEOUT).wait().unwrap();
-    assert!(matches!(ask(&job), Turn::Done { since, .. } if since_1970(since).as_secs() >= time));
+    assert!(
+        matches!(ask(&job), Err(Skip { why: SkipReason::Done, since, .. }) if since_1970(since).as_secs() >= time)
+    );
 }
 
 #[test]
@@ -73,7 +75,10 @@ fn a_call_does_not_wait_for_a_time_beyond_its_timeout() {
     let job =
         client.once("/job").schedule(format!("{} {} {} * * *", time % 60, time / 60 % 60, time / 3600 % 24));
     for timeout in [0, 20].map(Duration::from_secs) {
-        assert!(matches!(job.begin().timeout(timeout).wait().unwrap(), Turn::Done { .. }));
+        assert!(matches!(
+            job.begin().timeout(timeout).wait().unwrap(),
+            Err(Skip { why: SkipReason::Done, .. })
+        ));
     }
 }
 
@@ -89,9 +94,9 @@ fn for_the_command_the_wait_counts_towards_a_long_timeout_and_extends_a_short_on
         client.once(path).schedule(&schedule).asking_once().begin().timeout(timeout).wait().unwrap()
     };
     std::thread::scope(|scope| {
-        scope.spawn(|| assert!(matches!(begin("/free", early_by * 3 / 4), Turn::Run(_))));
+        scope.spawn(|| assert!(begin("/free", early_by * 3 / 4).is_ok()));
         let asked = Instant::now();
-        assert!(matches!(begin("/running", timeout), Turn::Running { .. }));
+        assert!(matches!(begin("/running", timeout), Err(Skip { why: SkipReason::Running, .. })));
         assert!((timeout..timeout + early_by * 3 / 4).contains(&asked.elapsed()), "{:?}", asked.elapsed());
     });
 }
@@ -167,7 +172,10 @@ fn a_changed_schedule_counts_from_its_first_use() {
     run(&old).succeed().timeout(TIMEOUT).wait().unwrap();
     let began = since_1970(write_record(&sandbox, "done", 4 * HOUR, Duration::ZERO)).as_millis();
     assert!(!status(&new).overdue);
-    assert!(matches!((ask(&new), ask(&old)), (Turn::Done { .. }, Turn::Done { .. })));
+    assert!(matches!(
+        (ask(&new), ask(&old)),
+        (Err(Skip { why: SkipReason::Done, .. }), Err(Skip { why: SkipReason::Done, .. }))
+    ));
     assert_eq!(status(&client.once("/job")), status(&new));
     // Had it been used before its time, that would be a missed run.
     let adoption = format!("schedules 1 {began};{} UTC {}", began + 1000, schedules[1]);
@@ -176,7 +184,10 @@ fn a_changed_schedule_counts_from_its_first_use() {
     run(&new).succeed().timeout(TIMEOUT).wait().unwrap();
     // A rollback is a change too, but a cron's first call is for the time that has just passed.
     write_record(&sandbox, "done", HOUR, Duration::ZERO);
-    assert!(matches!(ask(&client.once("/job").schedule(daily(HOUR / 2))), Turn::Done { .. }));
+    assert!(matches!(
+        ask(&client.once("/job").schedule(daily(HOUR / 2))),
+        Err(Skip { why: SkipReason::Done, .. })
+    ));
     run(&client.once("/job").schedule(daily(Duration::ZERO))).succeed().timeout(TIMEOUT).wait().unwrap();
     // A run that the last schedule owes is made up.
     write_record(&sandbox, "done", 2 * DAY, Duration::ZERO);
@@ -190,11 +201,14 @@ fn max_delay_skips_the_first_run_a_missed_run_and_a_retry() {
     let sandbox = Sandbox::new();
     let job = sandbox.client().once("/job").schedule(daily(2 * HOUR));
     let strict = job.clone().max_delay(HOUR);
-    assert!(matches!(ask(&strict), Turn::Done { by, .. } if by.is_empty()));
+    assert!(matches!(ask(&strict), Err(Skip { why: SkipReason::Done, by, .. }) if by.is_empty()));
     assert!(!status(&strict).overdue);
     for progress in ["done", "running"] {
         write_record(&sandbox, progress, DAY, Duration::ZERO);
-        assert!(matches!(strict.begin().timeout(TIMEOUT).wait().unwrap(), Turn::Done { .. }));
+        assert!(matches!(
+            strict.begin().timeout(TIMEOUT).wait().unwrap(),
+            Err(Skip { why: SkipReason::Done, .. })
+        ));
         assert!(status(&strict).overdue && status(&strict).next_due.unwrap() > SystemTime::now());
     }
     run(&job.max_delay(3 * HOUR)).succeed().timeout(TIMEOUT).wait().unwrap();
@@ -246,6 +260,6 @@ fn another_replica_takes_over_a_failed_run_or_an_unused_turn() {
         b.leave();
         work.complete(WorkOutcome::Returned);
         assert!(second.next().timeout(TIMEOUT).wait().unwrap().is_none());
-        assert!(matches!(ask(&a), Turn::Done { by, .. } if by == "b"));
+        assert!(matches!(ask(&a), Err(Skip { why: SkipReason::Done, by, .. }) if by == "b"));
     }
 }

@@ -3,8 +3,8 @@
 use std::time::{Duration, Instant};
 
 use zkcoord::{
-    Counted, ErrorCode, Guard, Loss, OnError, Once, OnceRun, RunLoop, Turn, Verdict, Work, WorkOutcome,
-    thread_owner, unique_owner,
+    Counted, ErrorCode, Guard, Loss, OnError, Once, OnceRun, RunLoop, Skip, SkipReason, Verdict, Work,
+    WorkOutcome, thread_owner, unique_owner,
 };
 use zkcoord_testkit::{eventually, shared};
 
@@ -26,8 +26,8 @@ fn offers_nothing_for(run_loop: &RunLoop, time: Duration) -> bool {
 
 fn turn(job: &Once) -> Option<OnceRun> {
     match job.begin().timeout(TIMEOUT).wait().unwrap() {
-        Turn::Run(run) => Some(run),
-        Turn::Done { .. } => None,
+        Ok(run) => Some(run),
+        Err(Skip { why: SkipReason::Done, .. }) => None,
         running => panic!("{running:?}"),
     }
 }

@@ -1,11 +1,12 @@
 //! Servers that lack an operation, or that put requests off. The kit's proxy hides operations from a real server, which then
 //! refuses them as an older one does: ahead of earlier requests, and with the end of the connection.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use crate::support::{LOG, SESSION, Sandbox, TIMEOUT, all_at_once, fresh_root, started, while_paused};
-use zkcoord::{Client, ErrorCode, Guard, log};
+use zkcoord::{Client, ErrorCode, Guard, Sasl, log};
 use zkcoord_testkit::wire::{THROTTLED, code};
 use zkcoord_testkit::{Direction, Frame, HostileServer, Imitation, Op, Proxy, ZooKeeper, eventually, shared};
 
@@ -145,32 +146,47 @@ fn a_server_before_3_5_is_refused_on_connect() {
     }
 }
 
-/// Uses locks and counters of every kind through `proxy`, whose server has no containers, and returns the client.
-fn use_without_containers(sandbox: &Sandbox, proxy: &Proxy) -> Client {
-    let client = sandbox.client_through(proxy);
-    let mut last = 0;
-    for _ in 0..3 {
+#[test]
+fn clickhouse_keeper_is_refused_by_name() {
+    let proxy = Proxy::start(&shared().host(0)).unwrap();
+    proxy.imitate(Imitation::Keeper);
+    let named = format!("{} runs ClickHouse Keeper, which is not supported", proxy.address());
+    for message in refusals(&proxy) {
+        assert!(message.starts_with(&named), "{message}");
+    }
+    assert_eq!(requests(&proxy, code::CLOSE_SESSION), 2, "its sessions are closed");
+    assert!(!proxy.frames().iter().any(|frame| frame.path.is_some()), "it is asked for no node");
+
+    let login = Client::builder(proxy.address()).sasl(Sasl::digest("user", "password")).connect().wait();
+    assert!(login.unwrap_err().message().starts_with(&named));
+}
+
+#[test]
+fn a_zookeeper_whose_first_connections_are_cut_at_any_request_is_accepted() {
+    const CUTS: usize = 4;
+    let hosts = |proxy: &Proxy| format!("{}{}", proxy.address(), fresh_root());
+    let connect = |proxy: &Proxy| Client::builder(hosts(proxy)).connect_timeout(TIMEOUT).connect();
+    let proxy = Proxy::start(&shared().host(0)).unwrap();
+    drop(connect(&proxy).wait().unwrap());
+    let sent = proxy.frames().into_iter().filter(|frame| frame.direction == Direction::ToServer);
+    let codes: BTreeSet<_> =
+        sent.map(|frame| frame.code).filter(|code| *code != code::CLOSE_SESSION).collect();
+    assert!(codes.is_superset(&[code::CONNECT, code::PING, code::CREATE_CONTAINER].into()), "{codes:?}");
+
+    for code in codes {
+        let proxy = Proxy::start(&shared().host(0)).unwrap();
+        proxy.close_at_operation(code);
+        let connecting = started([connect(&proxy)]);
+        assert!(eventually(TIMEOUT, || requests(&proxy, code) >= CUTS), "{code}");
+        proxy.allow_operation(code);
+        let client = all_at_once(connecting).remove(0);
+        // It still uses containers, and keeps a lock through a lost connection.
         let guard = client.mutex("/a/lock").acquire().timeout(TIMEOUT).wait().unwrap();
-        let node = sandbox.observer.exists(&sandbox.path(guard.node())).unwrap().unwrap();
-        assert_eq!(guard.token(), u64::try_from(node.czxid).unwrap());
-        assert!(guard.token() > last);
-        last = guard.token();
-        guard.create("/a/protected", b"x").timeout(TIMEOUT).wait().unwrap();
-        sandbox.observer.delete(&sandbox.path("/a/protected")).unwrap();
-        guard.release().timeout(TIMEOUT).wait().unwrap();
+        client.access("/a").timeout(TIMEOUT).wait().unwrap().container.unwrap();
+        proxy.cut();
+        client.counter("/n").increment().timeout(TIMEOUT).wait().unwrap();
+        assert!(guard.is_held(), "{code}");
     }
-    for _ in 0..2 {
-        lock_many(&client);
-    }
-    let read = client.rw_lock("/rw").read().acquire().timeout(TIMEOUT).wait().unwrap();
-    assert!(client.rw_lock("/rw").write().try_acquire().timeout(TIMEOUT).wait().unwrap().is_none());
-    read.release().timeout(TIMEOUT).wait().unwrap();
-    let permits = client.semaphore("/semaphore", 3).acquire(2).timeout(TIMEOUT).wait().unwrap();
-    permits.release().timeout(TIMEOUT).wait().unwrap();
-    for value in 1..=3 {
-        assert_eq!(client.counter("/n/counter").increment().timeout(TIMEOUT).wait().unwrap(), value);
-    }
-    client
 }
 
 /// The paths of the containers that clients asked for, in creates of their own.
@@ -178,23 +194,6 @@ fn created_containers(proxy: &Proxy) -> Vec<String> {
     let frames = proxy.frames().into_iter();
     let creates = frames.filter(|frame| frame.is_request(Op::Create) && frame.code == code::CREATE_CONTAINER);
     creates.filter_map(|frame| frame.path).collect()
-}
-
-#[test]
-fn a_server_that_closes_the_connection_again_and_again_has_no_containers() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    // It does not say that it is a Keeper.
-    proxy.close_at_operation(code::CREATE_CONTAINER);
-    proxy.close_at_operation(code::CREATE2);
-    let client = use_without_containers(&sandbox, &proxy);
-    // It resumes sessions, so a lost connection loses no lock.
-    let guard = client.mutex("/a/lock").acquire().timeout(TIMEOUT).wait().unwrap();
-    proxy.cut();
-    lock_many(&client);
-    assert!(guard.is_held());
-    assert_eq!(requests(&proxy, code::CREATE_CONTAINER), 3);
-    assert_eq!(requests(&proxy, code::CREATE2), 1);
 }
 
 #[test]

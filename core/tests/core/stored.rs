@@ -5,7 +5,7 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use crate::support::{TIMEOUT, fresh_root, shifted_clock};
-use zkcoord::{Client, CounterFormat, Depth, Library, Lookup, Scheme, SkipReason, Turn};
+use zkcoord::{Client, CounterFormat, Depth, Library, Lookup, Scheme, Skip, SkipReason};
 use zkcoord_testkit::{Observer, ZooKeeper};
 
 const RELEASES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/distribution/releases");
@@ -166,7 +166,9 @@ fn locks_exclude(client: &Client, writer: Writer) {
 
 fn jobs_are_done(client: &Client) {
     for job in [client.once("/daily").every(DAY), client.once("/keyed").key("a")] {
-        assert!(matches!(job.begin().wait().unwrap(), Turn::Done { by, .. } if by == "released"));
+        assert!(
+            matches!(job.begin().wait().unwrap(), Err(Skip { why: SkipReason::Done, by, .. }) if by == "released")
+        );
     }
 }
 
@@ -175,7 +177,7 @@ fn jobs_keep_their_controls(client: &Client) {
         let status = client.once(path).status().wait().unwrap();
         (status.paused, status.triggered, status.attempts, status.given_up)
     };
-    let ask = |path| client.once(path).every(DAY).attempts(1).begin_or_skip().wait().unwrap();
+    let ask = |path| client.once(path).every(DAY).attempts(1).begin().wait().unwrap();
     assert_eq!(state("/given-up"), (false, false, 1, true));
     assert_eq!(ask("/given-up").unwrap_err().why, SkipReason::GivenUp);
     assert_eq!(state("/controlled"), (true, true, 1, false));
@@ -194,7 +196,7 @@ fn a_scheduled_job_has_its_status(client: &Client) {
     assert!(status.last_failure.unwrap() <= status.last_success.unwrap());
     assert!(status.duration.unwrap() < TIMEOUT);
     assert_eq!(status.next_due.unwrap(), job.status().wait().unwrap().next_due.unwrap());
-    assert!(matches!(job.begin().wait().unwrap(), Turn::Done { .. }));
+    assert!(matches!(job.begin().wait().unwrap(), Err(Skip { why: SkipReason::Done, .. })));
 }
 
 fn values_and_members_are_read(client: &Client, writer: Writer) {

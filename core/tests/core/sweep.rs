@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::support::misses::{LONG, is_absent, strict, turn};
 use crate::support::{SESSION, Sandbox, TIMEOUT, all_at_once, started};
-use zkcoord::{Client, ErrorCode, SweepOptions, SweepReport, Turn};
+use zkcoord::{Client, ErrorCode, SweepOptions, SweepReport};
 use zkcoord_testkit::{Op, Stat, eventually};
 
 const BRIEF: Duration = Duration::from_millis(10);
@@ -152,7 +152,7 @@ fn the_keys_of_jobs_are_deleted_only_from_the_age_that_is_given() {
     let jobs =
         [client.once("/keyed").key("old"), client.once("/plain"), client.once("/keyed").key("running")];
     let runs = jobs.each_ref().map(|job| match job.begin().wait().unwrap() {
-        Turn::Run(run) => run,
+        Ok(run) => run,
         turn => panic!("{turn:?}"),
     });
     let [old, plain, running] = runs;
@@ -166,7 +166,7 @@ fn the_keys_of_jobs_are_deleted_only_from_the_age_that_is_given() {
     assert!(eventually(TIMEOUT, || sweep(&client, any_age.clone()).once_keys == 1));
     assert_eq!(sandbox.children("/keyed"), ["key=running"]);
     running.succeed().wait().unwrap();
-    let is_due = jobs.map(|job| matches!(job.begin().wait().unwrap(), Turn::Run(_)));
+    let is_due = jobs.map(|job| job.begin().wait().unwrap().is_ok());
     assert_eq!(is_due, [true, false, false]);
 }
 

@@ -32,6 +32,7 @@ mod partition;
 mod places;
 mod quorum;
 mod reconnect;
+mod request_numbers;
 mod restores;
 mod short_gaps;
 mod slow_server;

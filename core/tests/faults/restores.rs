@@ -204,7 +204,7 @@ fn a_served_schedule_repeats_no_run_when_its_record_is_lost() {
     let builder = Client::builder(proxy.address()).session_timeout(SHORT_SESSION);
     let client = builder.connect_timeout(TIMEOUT).connect().wait().unwrap();
     let job = client.once("/job").schedule("0 0 29 2 *");
-    job.begin_or_skip().wait().unwrap().unwrap().succeed().wait().unwrap();
+    job.begin().wait().unwrap().unwrap().succeed().wait().unwrap();
     proxy.clear_frames();
     let _serving = job.run_loop().unwrap();
     assert!(

@@ -3,9 +3,7 @@
 use std::time::{Duration, Instant};
 
 use crate::support::{ROOM, SESSION, Sandbox, TIMEOUT, start_waiting, started};
-use zkcoord::{
-    AcquireOptions, Client, Depth, Error, ErrorCode, Guard, Once, Scheme, State, SweepOptions, Turn,
-};
+use zkcoord::{AcquireOptions, Client, Depth, Error, ErrorCode, Guard, Once, Scheme, State, SweepOptions};
 use zkcoord_testkit::{Op, Proxy, eventually};
 
 type Try = fn(&Client) -> zkcoord::Result<Option<Guard>>;
@@ -284,7 +282,7 @@ fn jobs_joins_and_limiters_wait_for_a_reconnect() {
     let proxy = sandbox.proxy();
     let client = sandbox.client_with(&proxy.address(), 2 * TIMEOUT);
     let turn = during_a_blip(&client, &proxy, || client.once("/job").begin().timeout(Duration::ZERO).wait());
-    assert!(matches!(turn, Ok(Turn::Run(_))), "{turn:?}");
+    assert!(matches!(turn, Ok(Ok(_))), "{turn:?}");
     let join = || client.group("/group").join("a", "").timeout(Duration::ZERO).wait();
     drop(during_a_blip(&client, &proxy, join).unwrap());
     let limiter = client.rate_limiter("/limit", 5, Duration::from_secs(60));

@@ -187,11 +187,7 @@ pub(crate) fn start_waiting(mutex: &Mutex, count: usize) -> Vec<Op<Guard>> {
 /// Ends the session of a client that connects through `proxy`, and its connection together with the messages that are held
 /// on it. The client cannot reconnect before `meanwhile` has returned.
 pub(crate) fn expire_while_cut_off(client: &Client, proxy: &Proxy, meanwhile: impl FnOnce()) {
-    expire_session_while_cut_off(client.session_id().unwrap(), proxy, meanwhile);
-}
-
-/// The same for a session whose connection is lost already: a client of ClickHouse Keeper no longer tells its id then.
-pub(crate) fn expire_session_while_cut_off(session: i64, proxy: &Proxy, meanwhile: impl FnOnce()) {
+    let session = client.session_id().unwrap();
     proxy.refuse(true);
     shared().expire(session).unwrap();
     meanwhile();

@@ -69,7 +69,7 @@ def publish_crate(state: Path, arguments: list[str]) -> None:
         package = tomllib.loads(Path("Cargo.toml").read_text())["package"]
         name, version = package["name"], package["version"]
     if not any(state.glob(f"{name}@*")):
-        # The test removes these files to let ten minutes pass.
+        # crates.io refuses more new crates than this within ten minutes.
         if len(list(state.glob("new-*"))) == NEW_CRATES_AT_ONCE:
             sys.exit("429 Too Many Requests")
         (state / f"new-{name}").touch()

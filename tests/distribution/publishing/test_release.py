@@ -49,11 +49,7 @@ def built(outside: dict[str, str], tmp_path_factory: pytest.TempPathFactory) -> 
 def release(built: Release, state: Path) -> Release:
     """Follows the checklist of the first upload. The first run of the job `publish` cannot reach PyPI."""
     built.run("packaging/publish.sh reserve-npm && packaging/publish.sh reserve-npm")
-    status, output = attempt("packaging/publish.sh reserve-crates", built.folder, built.environment)
-    assert (status, "zkcoord was refused" in output, "ten minutes" in output) == (1, True, True), output
-    for file in state.glob("new-*"):
-        file.unlink()
-    built.run("packaging/publish.sh reserve-crates")
+    built.run("packaging/publish.sh reserve-crates && packaging/publish.sh reserve-crates")
 
     broken = built.environment | {"TWINE_REPOSITORY_URL": built.environment["TWINE_REPOSITORY_URL"] + "gone"}
     failed = next(step for step in commands("publish") if attempt(step, built.folder, broken)[0])

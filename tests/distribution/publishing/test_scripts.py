@@ -33,15 +33,6 @@ def test_the_list_has_each_published_crate_after_its_dependencies() -> None:
         assert not set(crates[name].get("dependencies", {})) & set(CRATES[number:]), name
 
 
-def test_the_transport_has_the_versions_of_the_crates_that_it_replaces() -> None:
-    """Otherwise cargo ignores a patch that is added after `cargo add`."""
-    locked = tomllib.loads((ROOT / "tests/distribution/plain/Cargo.lock").read_text())["package"]
-    originals = {crate["name"]: crate["version"] for crate in locked}
-    for name, patch in tomllib.loads((ROOT / "Cargo.toml").read_text())["patch"]["crates-io"].items():
-        ours = tomllib.loads((ROOT / patch["path"] / "Cargo.toml").read_text())["package"]
-        assert ours["version"] == originals[name], name
-
-
 def test_one_command_sets_the_url_everywhere_and_replaces_an_earlier_one(copy: Path, tmp_path: Path) -> None:
     run(f"{SET_URL} https://github.com/earlier/name", copy)
     status, output = attempt(f"{SET_URL} --check {URL}", copy)

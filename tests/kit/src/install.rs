@@ -3,8 +3,7 @@
 //! They are those that `make setup` unpacks, unless the environment names others: `ZOOKEEPER_HOME` is the folder of a release,
 //! `ZOOKEEPER_CLASSPATH` is a class path, and
 //! `ZOOKEEPER_PACKAGE` is the Java package of the server's classes, for jars that carry ZooKeeper under another name.
-//! `ZOOKEEPER_IMITATION` places a proxy in front of each server that imitates another one; see `Imitation::from_name`. See
-//! `.ci/suites/matrix.sh`, which runs the suites against several versions.
+//! See `.ci/suites/matrix.sh`, which runs the suites against several versions.
 
 use std::env;
 use std::path::{Path, PathBuf};

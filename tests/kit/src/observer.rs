@@ -63,21 +63,6 @@ impl Observer {
         Decoder(&answer).stat().ok_or_else(garbled).map(Some)
     }
 
-    /// Returns the permission bits of each entry of a node's ACL, or `None` if the node is missing.
-    pub fn permissions(&self, path: &str) -> Result<Option<Vec<i32>>, Error> {
-        self.sync(path)?;
-        let Some(answer) = self.read(code::GET_ACL, "getACL", path, &Encoder::default().text(path).0)? else {
-            return Ok(None);
-        };
-        let mut answer = Decoder(&answer);
-        let count = answer.int().ok_or_else(garbled)?;
-        let entries = (0..count).map(|_| {
-            let (permissions, _scheme, _id) = (answer.int()?, answer.text()?, answer.text()?);
-            Some(permissions)
-        });
-        entries.collect::<Option<_>>().ok_or_else(garbled).map(Some)
-    }
-
     /// Creates a persistent node.
     pub fn create(&self, path: &str, data: &[u8]) -> Result<(), Error> {
         self.create_for(0x1f, path, data)
@@ -102,8 +87,8 @@ impl Observer {
         Ok(())
     }
 
-    /// Creates a persistent node with the stat of the placeholders that zkcoord 0.1.2 and 0.1.3 leave for deleted containers.
-    pub fn create_placeholder(&self, path: &str) -> Result<(), Error> {
+    /// Creates a persistent node with the stat of a new directory, whose only child has come and gone in the same transaction.
+    pub fn create_unused_directory(&self, path: &str) -> Result<(), Error> {
         let (child, mut body) = (format!("{path}/child"), Encoder::default());
         for path in [path, &child] {
             body = body.int(code::CREATE).flag(false).int(-1);

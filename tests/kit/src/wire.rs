@@ -26,6 +26,7 @@ pub mod code {
     pub const REMOVE_WATCHES: i32 = 18;
     pub const CREATE_CONTAINER: i32 = 19;
     pub const MULTI_READ: i32 = 22;
+    pub const SASL: i32 = 102;
     pub const CONNECT: i32 = -10;
     pub const CLOSE_SESSION: i32 = -11;
     /// The kit's own code for a delete that only renews a lease.

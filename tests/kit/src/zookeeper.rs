@@ -11,9 +11,7 @@ use crate::keeper::Keeper;
 use crate::network::Network;
 use crate::ports::Reservations;
 use crate::sasl::{KDC, SaslFiles};
-use crate::{
-    Builder, Certificates, Error, Imitation, Partition, Proxy, eventually, handshake, install, wire,
-};
+use crate::{Builder, Certificates, Error, Partition, eventually, handshake, wire};
 
 const ELECTION_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -26,8 +24,6 @@ pub struct ZooKeeper {
     pub(crate) secure_ports: Vec<u16>,
     certificates: Option<Certificates>,
     sasl: Option<SaslFiles>,
-    /// Placed in front of the nodes if `ZOOKEEPER_IMITATION` is set.
-    imitations: Vec<Proxy>,
     inner: Mutex<Inner>,
     network: Network,
     /// Last, so that it is dropped after the servers have ended.
@@ -85,22 +81,9 @@ impl ZooKeeper {
         sasl: Option<SaslFiles>,
     ) -> Result<Self, Error> {
         let ports: Vec<_> = nodes.iter().map(|node| node.client_port).collect();
-        let imitations = match install::given("ZOOKEEPER_IMITATION") {
-            Some(name) => imitations(Imitation::from_name(&name)?, &ports)?,
-            None => Vec::new(),
-        };
         let secure_ports = nodes.iter().map(|node| node.secure_port).collect();
         let inner = Mutex::new(Inner { keeper, nodes });
-        Ok(Self {
-            ports,
-            secure_ports,
-            certificates,
-            sasl,
-            imitations,
-            inner,
-            network,
-            _reservations: reservations,
-        })
+        Ok(Self { ports, secure_ports, certificates, sasl, inner, network, _reservations: reservations })
     }
 
     /// Returns the number of nodes, running or not.
@@ -122,10 +105,7 @@ impl ZooKeeper {
     /// If there is no such node.
     #[must_use]
     pub fn host(&self, node: usize) -> String {
-        match self.imitations.get(node) {
-            Some(imitation) => imitation.address(),
-            None => address(self.ports[node]),
-        }
+        address(self.ports[node])
     }
 
     /// Returns the TLS addresses of servers [with TLS](Builder::tls): `localhost:p1,localhost:p2`. Their certificate is valid for
@@ -285,7 +265,6 @@ impl ZooKeeper {
         if session_id == 0 {
             return Err(Error::new("session 0 does not exist; the client may have no session at the moment"));
         }
-        // Not through an imitation, which may resume no session.
         let hosts: Vec<String> = self.running().into_iter().map(|node| address(self.ports[node])).collect();
         wire::end_session(&hosts, session_id, &wire::password_of(session_id))
     }
@@ -358,16 +337,6 @@ impl std::fmt::Debug for Inner {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_list().entries(self.nodes.iter().map(|node| node.state)).finish()
     }
-}
-
-/// Starts a proxy in front of each port.
-fn imitations(server: Imitation, ports: &[u16]) -> Result<Vec<Proxy>, Error> {
-    let start = |port: &u16| {
-        let proxy = Proxy::start(&address(*port))?;
-        proxy.imitate(server);
-        Ok(proxy)
-    };
-    ports.iter().map(start).collect()
 }
 
 fn address(port: u16) -> String {

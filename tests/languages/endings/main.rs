@@ -4,7 +4,7 @@ use std::error::Error;
 use std::time::Duration;
 
 use tokio::sync::Notify;
-use zkcoord::{Client, Guard, Turn};
+use zkcoord::{Client, Guard};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -31,7 +31,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             "serve" => job.serve(work, drop).await,
             "run" => job.run(work, TIMEOUT).await.map(drop),
             _ => {
-                let Turn::Run(run) = job.begin().timeout(TIMEOUT).await? else {
+                let Ok(run) = job.begin().timeout(TIMEOUT).await? else {
                     return Err("no turn".into());
                 };
                 println!("called");

@@ -29,9 +29,9 @@ def build(mutants: dict[str, Any]) -> Path:
     shutil.rmtree(COPY, ignore_errors=True)
     for folder in "core", "tests/verification/simulation":
         shutil.copytree(ROOT / folder, COPY / folder, copy_function=shutil.copy)
-    # The crates beside the core take their version from the workspace of the repository.
+    # The model's crate takes its version from the workspace of the repository.
     for manifest in (COPY / "tests/verification/simulation").rglob("Cargo.toml"):
-        shared = r"(\.\./)+(core/at-exit|memory-server)"
+        shared = r"(\.\./)+(memory-server)"
         manifest.write_text(re.sub(shared, lambda found: str(ROOT / found[2]), manifest.read_text()))
     for name, mutant in mutants.items():
         for file, old, new in mutant["edits"]:

@@ -37,13 +37,6 @@ examples:
   zkcoord doctor --hosts zk1:2181,zk2:2181,zk3:2181/app /locks/report
   zkcoord doctor --json /locks/report | jq '.checks[] | select(.status != "ok")'
 """
-_KEEPER = (
-    "on ClickHouse Keeper, a lost connection loses every lock, and a server that is stopped gives its locks "
-    "away before their holders know; zkcoord is tested only against an imitation of it"
-)
-_KEEPER_ADVICE = (
-    "protect every write with the fencing token and keep the servers' clocks in step, or use ZooKeeper"
-)
 _STOCK_SYNC_LIMIT = 10.0
 # The seconds that are allowed for an election and the reconnect.
 _ELECTION = 5.0
@@ -154,8 +147,6 @@ def _check_servers(servers: list[Server]) -> Iterator[Check]:
         yield _check_address(
             [server for server in servers if server.name == name], any_answers=bool(answering)
         )
-    if any(server.is_keeper for server in servers):
-        yield Check("keeper", "warn", _KEEPER, _KEEPER_ADVICE)
     if any(server.version == "3.9.3" for server in servers):
         message = "an ensemble of ZooKeeper 3.9.3 can lose committed writes (ZOOKEEPER-4925)"
         yield Check("version", "warn", message, "upgrade to the latest release of 3.9")
@@ -217,7 +208,7 @@ def _check_session(given: argparse.Namespace, client: Client, took: float) -> It
 
 
 def _check_failover(servers: list[Server], session_timeout: float) -> Iterator[Check]:
-    if all(server.mode in (None, "standalone") or server.is_keeper for server in servers):
+    if all(server.mode in (None, "standalone") for server in servers):
         return
     limits = [server.sync_limit for server in servers if server.sync_limit]
     silence = max(limits, default=_STOCK_SYNC_LIMIT)
@@ -259,9 +250,6 @@ def _check_permissions(given: argparse.Namespace, client: Client) -> Iterator[Ch
         yield Check("permissions", "fail", "; ".join(refused), advice)
     else:
         yield Check("permissions", "ok", f"may list, create and delete nodes in {where}")
-    if not refused and (container := access.refusals.get("container")):
-        advice = "delete directories that you no longer use yourself; ZooKeeper from 3.5.3 does it for you"
-        yield Check("containers", "warn", container, advice)
     if exists and "list" not in access.refusals:
         yield from _check_queue(given, client, access.next_number)
 

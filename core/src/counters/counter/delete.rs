@@ -8,7 +8,7 @@
 //!    its pin is gone.
 //! 4. If there are too many children for one request, first delete the records and merge the stripes, in pages, and go to 1.
 //!    Neither changes the sum.
-//! 5. If the node has other children, not counting placeholders, keep it, because it is also a directory. Merge its stripes and
+//! 5. If the node has other children, keep it, because it is also a directory. Merge its stripes and
 //!    set it to the default with an ordinary write (`ledger/writer.rs`), which is equivalent to deleting it.
 
 use std::collections::BTreeSet;
@@ -160,7 +160,7 @@ impl Deletion {
             Err(Fault::Refused(Refusal::NoNode)) => return Ok(Attempt::Deleted),
             node => node?,
         };
-        if *self.czxid.get_or_insert(node.czxid) != node.czxid || node.stat().is_placeholder() {
+        if *self.czxid.get_or_insert(node.czxid) != node.czxid {
             return Ok(Attempt::Deleted);
         }
         if let Err(error) = self.encoding.decode(path, &node) {
@@ -179,7 +179,7 @@ impl Deletion {
         let has_first_stripes = names.iter().any(|name| first_stripes.contains(name));
         // Keep the node if it has unrelated children. Also keep it if it has no pin and its version is -1: ZooKeeper takes -1 as
         // "any version", so the delete could hit a node that was recreated meanwhile.
-        let stays = pin.is_none() && node.version == -1 || !link.delete_placeholders(path, &others).await?;
+        let stays = pin.is_none() && node.version == -1 || !others.is_empty();
         if stays && !has_first_stripes {
             return Ok(Attempt::IsDirectory);
         }

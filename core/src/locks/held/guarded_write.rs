@@ -11,7 +11,6 @@
 //! 5. A delete first reads the node (`values/node.rs`), after the guard's earlier writes to that subtree have ended. It skips
 //!    that wait if those writes cannot change the kind of the node. A delete that may need several transactions holds back later
 //!    writes until it ends.
-//! 6. A create that finds its path taken reads the node, and is sent again if that is a placeholder. Later writes can overtake it then.
 
 use std::sync::Arc;
 
@@ -84,9 +83,7 @@ pub(crate) async fn run(
     };
     let checks: Vec<_> = holds.iter().map(|hold| Write::Check { path: hold.held_node().node() }).collect();
     let request = write.request(path);
-    let is_create = matches!(write, GuardedWrite::Create { .. });
     let mut reads = matches!(write, GuardedWrite::Delete { .. });
-    let mut is_overtaken = false;
     // Set a time limit even for a call that tries only once, because an overloaded server can throttle its request indefinitely.
     let end = deadline.with_timeout_if_once(session.timeout());
     let (link, fault) = loop {
@@ -104,7 +101,7 @@ pub(crate) async fn run(
         let prepare = async {
             let mut read = Ok(Node::unread(path));
             if reads {
-                read = read_in_order(&link, path, &ticket, is_create).await;
+                read = read_in_order(&link, path, &ticket).await;
             }
             ticket.wait_for_turn().await;
             if link.has_ended() { Err(Fault::Unknown) } else { read }
@@ -121,9 +118,6 @@ pub(crate) async fn run(
             }
             Err(fault) => break (link, MultiFault::whole(fault)),
         };
-        if is_create && reads && !node.is_placeholder() && (is_overtaken || node.stat().is_some()) {
-            return Err(refused(&Refusal::NodeExists, path, None));
-        }
         let apply = node.apply(&link, &checks, &request);
         let outcome = match node.is_plain() {
             true => end.run(ticket.send_and_pass_turn(apply)).await,
@@ -138,10 +132,7 @@ pub(crate) async fn run(
             Some(Ok(Attempt::ReadAgain(refusal))) if node.is_plain() && !ticket.reclaim_turn() => {
                 return Err(refused(&refusal, path, None));
             }
-            Some(Ok(Attempt::ReadAgain(_))) => (reads, is_overtaken) = (true, false),
-            Some(Err(MultiFault { fault: Fault::Refused(Refusal::NodeExists), .. })) if !reads => {
-                (reads, is_overtaken) = (true, !ticket.reclaim_turn());
-            }
+            Some(Ok(Attempt::ReadAgain(_))) => reads = true,
             Some(Err(fault)) => break (link, fault),
         }
     };
@@ -162,16 +153,10 @@ pub(crate) async fn run(
 }
 
 /// Reads the node as it will be after the guard's earlier writes (step 5).
-async fn read_in_order<'a>(
-    link: &Arc<Link>,
-    path: &'a str,
-    ticket: &Ticket,
-    is_create: bool,
-) -> Result<Node<'a>, Fault> {
+async fn read_in_order<'a>(link: &Arc<Link>, path: &'a str, ticket: &Ticket) -> Result<Node<'a>, Fault> {
     // If possible, predict the effect of the earlier writes instead of waiting for them. When a program deletes many trees at
     // once, waiting would cost two round trips per tree.
-    if !is_create
-        && let Some((is_written, children)) = ticket.pending_changes()
+    if let Some((is_written, children)) = ticket.pending_changes()
         && let Some(node) = Node::read_if_allowed(link, path).await?.after(is_written, children)
     {
         return Ok(node);

@@ -68,6 +68,11 @@ pub(crate) struct HeldNode {
 }
 
 impl HeldNode {
+    /// Returns whether the node still has unreleased guards, even if the lock is lost.
+    pub(crate) fn has_guards(&self) -> bool {
+        !self.holds.lock().is_empty()
+    }
+
     /// Registers a node with its session's lease keeper. Returns the first hold on it.
     pub(crate) fn begin(session: &Arc<Session>, node: Arc<str>, identity: Arc<str>, token: u64) -> Arc<Hold> {
         let held_node = Arc::new(HeldNode {
@@ -325,10 +330,6 @@ impl TrackedNode for HeldNode {
 
     fn is_retained(&self) -> bool {
         self.phase() == Phase::Retained && !self.session.is_gone()
-    }
-
-    fn has_guards(&self) -> bool {
-        !self.holds.lock().is_empty()
     }
 
     fn begin_watch(&self) -> bool {

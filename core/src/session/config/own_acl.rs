@@ -15,8 +15,6 @@ impl Acl {
     fn is_as_open_as(self, acl: &NodeAcl) -> bool {
         let world = acl.entries.iter().filter(|entry| entry.scheme == "world");
         let world = world.map(|entry| entry.permissions).reduce(|all, more| all | more);
-        // Treat an empty ACL as open, because ClickHouse Keeper stores no entry for an open node.
-        let world = if acl.entries.is_empty() { Some(ALL) } else { world };
         matches!((self, world), (Acl::Open, Some(ALL)) | (Acl::Read, Some(READ)) | (Acl::Creator, None))
     }
 }

@@ -45,9 +45,6 @@ pub(super) struct CatchUpCheck<'a> {
     pub(super) last_zxid: &'a AtomicI64,
     /// The chroot, or an empty string.
     pub(super) chroot: &'a str,
-    /// `true` for ClickHouse Keeper. The check of the witness node (`link/high_water.rs`) is skipped there, because it relies
-    /// on `pzxid`, which Keeper does not set reliably.
-    pub(super) is_keeper: bool,
 }
 
 impl CatchUpCheck<'_> {
@@ -77,7 +74,7 @@ impl CatchUpCheck<'_> {
     /// Returns the most likely reason why the server lacks changes that this client has seen.
     pub(super) fn explain(&self, is_standalone: bool) -> Behind {
         let high_water = self.high_water.last_zxid().max(self.high_water.witness().zxid);
-        // Exclude 0, which means that the server's zxid is unknown, as it always is without our transport.
+        // Exclude 0, which means that the server's zxid is unknown.
         let is_older = (1..high_water).contains(&self.last_zxid.load(Ordering::Relaxed));
         // The upper 32 bits of a zxid are the leader's epoch. A nonzero epoch suggests that the client was connected to an
         // ensemble before.
@@ -90,7 +87,7 @@ impl CatchUpCheck<'_> {
 
     async fn has_newest_seen_change(&self) -> Result<bool, Error> {
         let witness = self.high_water.witness();
-        if witness.zxid == 0 || self.is_keeper {
+        if witness.zxid == 0 {
             return Ok(true);
         }
         let path = format!("{}{}/", self.chroot, witness.path.trim_end_matches('/'));

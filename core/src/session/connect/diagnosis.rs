@@ -2,7 +2,7 @@
 //! why either.
 //!
 //! So this module sends each server the four-letter command `srvr`, which needs neither a session nor authentication. The step
-//! at which the command fails tells the user what is wrong. The response also identifies servers that lack operations
+//! at which the command fails tells the user what is wrong. The response also names servers that are not supported
 //! (`support.rs`). The command costs a server as much as a handshake, so it is used sparingly. A reconnecting client sends it
 //! only now and then. A server that is merely slow gets it once, and only during the client's first connect.
 //!
@@ -37,31 +37,16 @@ const CLOSED_HINT: &str =
 
 const SLOW_SERVER_HINT: &str = "answers, but opened no session in time; check its load and its disk, or at startup try a longer connect_timeout";
 
-/// The kinds of servers that lack operations.
-pub(super) enum ServerKind {
-    /// ZooKeeper before 3.5. The text names the server and its version, and says what to do.
-    TooOld(String),
-    /// ClickHouse Keeper, or another server that calls itself a Keeper.
-    Keeper,
-    /// Another version of ZooKeeper, or no server answers.
-    Unknown,
-}
+/// The name of ClickHouse Keeper in a finding, with the reason for refusing it.
+pub(super) const KEEPER: &str = "ClickHouse Keeper, which is not supported because a lock could have two holders there; use ZooKeeper 3.5 or later";
 
-/// Finds out whether any of the servers is known to lack operations, within `limit`.
-pub(super) async fn detect_server_kind(options: &ClientOptions, limit: Duration) -> ServerKind {
-    let servers = &options.hosts.servers;
-    let statuses = servers.iter().map(|server| timeout(limit, status(server, options)));
-    for (server, status) in servers.iter().zip(join_all(statuses).await) {
-        let Ok(Ok(status)) = status else { continue };
-        if let Some(finding) = explain_old_version(&status) {
-            return ServerKind::TooOld(format!("{server} {finding}"));
-        }
-        // Keeper's response begins like "ClickHouse Keeper version: v23.3.1.2823-testing".
-        if status.contains("Keeper version") {
-            return ServerKind::Keeper;
-        }
-    }
-    ServerKind::Unknown
+/// Returns a finding if the server's response to `srvr` arrives within `limit`, and names a product that is not supported.
+pub(super) async fn explain_unsupported(
+    server: &Server,
+    options: &ClientOptions,
+    limit: Duration,
+) -> Option<String> {
+    explain_product(&timeout(limit, status(server, options)).await.ok()?.ok()?)
 }
 
 /// Finds out what is wrong with the servers while the attempts to connect go on.
@@ -180,7 +165,7 @@ fn explain_status(status: &str) -> String {
         return "is running, but serves no requests at the moment; check that its ensemble has a quorum"
             .into();
     }
-    if let Some(finding) = explain_old_version(status) {
+    if let Some(finding) = explain_product(status) {
         return finding;
     }
     if status.lines().any(|line| line == "Mode: read-only") {
@@ -190,10 +175,13 @@ fn explain_status(status: &str) -> String {
     SLOW_SERVER_HINT.into()
 }
 
-/// Returns advice to upgrade if the response to `srvr` shows a ZooKeeper version that is too old.
-fn explain_old_version(status: &str) -> Option<String> {
+/// Returns a finding if the response to `srvr` is that of ClickHouse Keeper, or of a ZooKeeper that is too old.
+fn explain_product(status: &str) -> Option<String> {
     /// The oldest version that has what locks and counters need: containers, and creates that return a stat.
     const OLDEST: (u32, u32) = (3, 5);
+    if status.starts_with("ClickHouse Keeper version") {
+        return Some(format!("runs {KEEPER}"));
+    }
     let version = version(status)?;
     let is_old = major_minor(version).is_some_and(|release| release < OLDEST);
     is_old.then(|| format!("runs ZooKeeper {version}, which is too old; upgrade it to 3.5 or later"))
@@ -235,6 +223,7 @@ mod tests {
         for new in ["3.5.9-83df9301aa5c2a5d284a9940177808c01bc35cef", "3.10.0-SNAPSHOT", "4.0", "unknown"] {
             assert!(explained(new, "follower").contains("connect_timeout"), "{new}");
         }
+        assert!(explain_status("ClickHouse Keeper version: v25.8.1.1-lts\n").contains("not supported"));
         assert!(explained("3.8.0-1", "read-only").contains("is read-only"));
         assert!(explain_status("This ZooKeeper instance is not currently serving").contains("quorum"));
         assert!(explain_status("srvr is not executed").contains("connect_timeout"));

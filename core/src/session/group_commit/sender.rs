@@ -175,7 +175,7 @@ impl<'a> Sender<'a> {
         let missing =
             guessed_directories.filter(|path| !self.containers.contains(*path)).map(str::to_owned).collect();
         for mut group in groups(waiting.writes, missing) {
-            let alone = group.take_deferred_create(self.link);
+            let alone = group.take_deferred_create();
             if group.len() > 0 {
                 self.writes.push_back(group);
             }

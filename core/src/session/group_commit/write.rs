@@ -128,10 +128,10 @@ pub(super) async fn write(link: Arc<BatchedLink>, mut group: WriteGroup) -> Foll
     }
     group.members.iter().for_each(GroupedWrite::note_sent);
     let has_guessed_directories = group.has_guessed_directories();
-    if group.len() == 1 && !group.members[0].needs_probe(&link) {
+    if group.len() == 1 {
         return write_alone(&link, group.members.remove(0)).await;
     }
-    let probe = ZxidProbe::for_group(&link, &group);
+    let probe = ZxidProbe::for_group(&group);
     let outcome = link.multi(&probe.writes(&group)).await;
     match outcome {
         Ok(written) => {
@@ -221,9 +221,9 @@ impl ZxidProbe {
     /// The number of the probe's own writes.
     const WRITES: usize = 3;
 
-    fn for_group(link: &BatchedLink, group: &WriteGroup) -> ZxidProbe {
+    fn for_group(group: &WriteGroup) -> ZxidProbe {
         // A group with a container needs no probe, because every server reports the `czxid` of a container.
-        let has_container = !group.containers.is_empty() && link.has_containers();
+        let has_container = !group.containers.is_empty();
         let mut creates = group.members.iter().enumerate();
         let first = creates.find_map(|(index, member)| Some((index, member.directory()?)));
         match first.filter(|_| !has_container) {
@@ -310,11 +310,11 @@ impl WriteGroup {
     /// Splits off a deferred create, to be sent alone. In a group it would need a [`ZxidProbe`], whose node uses up a sequence
     /// number. That gap would keep the lock from passing directly between this client's nodes (`locks/succession.rs`), which
     /// needs consecutive numbers.
-    pub(super) fn take_deferred_create(&mut self, link: &BatchedLink) -> Option<WriteGroup> {
+    pub(super) fn take_deferred_create(&mut self) -> Option<WriteGroup> {
         let is_deferred = |member: &GroupedWrite| {
             matches!(member, GroupedWrite::Create { grouping: Grouping::Deferred, .. })
         };
-        let index = self.members.iter().position(is_deferred).filter(|_| link.has_create2())?;
+        let index = self.members.iter().position(is_deferred)?;
         Some(WriteGroup::of(vec![self.members.remove(index)]))
     }
 
@@ -388,12 +388,6 @@ impl GroupedWrite {
         if let GroupedWrite::Create { progress, .. } = self {
             progress.note_sent();
         }
-    }
-
-    /// Returns whether this is a create that needs a [`ZxidProbe`] even when sent alone, because the server lacks `create2` and
-    /// so does not report the `czxid`.
-    fn needs_probe(&self, link: &BatchedLink) -> bool {
-        matches!(self, GroupedWrite::Create { .. }) && !link.has_create2()
     }
 
     /// Sends the member in a request of its own. Returns the node that it created.

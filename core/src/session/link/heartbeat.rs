@@ -2,8 +2,7 @@
 //!
 //! A heartbeat is a `multi` with a single `check` of the root node. The leader validates the session and a quorum commits it
 //! like any transaction (`PrepRequestProcessor`), but it does not appear in the audit log (`AuditHelper`). The fallback is to
-//! delete a missing node, which the audit log reports as an error. It is used if the check is refused, and on ClickHouse
-//! Keeper, which may treat a check as a read.
+//! delete a missing node, which the audit log reports as an error. It is used if the check is refused.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

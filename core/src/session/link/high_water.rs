@@ -2,13 +2,12 @@
 //!
 //! There are two kinds of evidence:
 //!
-//! - **The last zxid** in the header of any response. Only our transport can read it.
+//! - **The last zxid** in the header of any response.
 //! - **A witness**: the node with the newest change that the client has seen. On an up-to-date server, that node's zxid is at
 //!   least as high. If the node was deleted, the same holds for its nearest remaining ancestor, because a delete sets the
 //!   parent's `pzxid`.
 //!
-//! The witness works without our transport. It also detects a restored ensemble whose last zxid has overtaken the client's, as
-//! it can after its first election.
+//! Only the witness detects a restored ensemble whose last zxid has overtaken the client's, as it can after its first election.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};

@@ -6,11 +6,9 @@
 //!
 //! 1. Until the answer is known, every request holds a [permit](MultiRead::try_permit) while it is under way.
 //! 2. The first multi-read waits until all permits are returned, and holds back later requests until it is answered.
-//! 3. On a server like ClickHouse Keeper, a closed connection would lose the session. So support is tested there while
-//!    connecting (`connect/support.rs`).
-//! 4. A refusal is remembered for the whole session, whose later links send no multi-read. A success is remembered only for the
+//! 3. A refusal is remembered for the whole session, whose later links send no multi-read. A success is remembered only for the
 //!    link, because the next link may lead to an older server.
-//! 5. The first multi-read stalls other requests, and on an older server it ends the connection, which fails every non-waiting
+//! 4. The first multi-read stalls other requests, and on an older server it ends the connection, which fails every non-waiting
 //!    call in flight. So reads that [need not be batched](MultiRead::should_batch) are sent one by one until there have been
 //!    [`MAX_UNBATCHED_READS`] of them. A program that takes one lock and exits never sends a multi-read.
 
@@ -57,14 +55,9 @@ impl<'a> Busy<'a> {
 }
 
 impl MultiRead {
-    pub(super) fn new(
-        session_id: i64,
-        known: Option<bool>,
-        unsupported_in_session: UnsupportedInSession,
-    ) -> MultiRead {
-        let known =
-            known.or((unsupported_in_session.0.load(Ordering::Relaxed) == session_id).then_some(false));
-        let is_supported = known.map_or_else(OnceLock::new, OnceLock::from);
+    pub(super) fn new(session_id: i64, unsupported_in_session: UnsupportedInSession) -> MultiRead {
+        let is_refused = unsupported_in_session.0.load(Ordering::Relaxed) == session_id;
+        let is_supported = if is_refused { OnceLock::from(false) } else { OnceLock::new() };
         MultiRead {
             is_supported,
             permits: RwLock::new(()),
@@ -79,7 +72,7 @@ impl MultiRead {
         self.is_supported.get().copied()
     }
 
-    /// Returns whether to send this many reads as one multi-read, although they could be sent one by one (step 5).
+    /// Returns whether to send this many reads as one multi-read, although they could be sent one by one (step 4).
     pub(super) fn should_batch(&self, reads: usize) -> bool {
         self.is_supported().unwrap_or_else(|| {
             self.unbatched_reads.fetch_add(reads, Ordering::Relaxed) + reads > MAX_UNBATCHED_READS

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Link;
-use super::containers::TRANSIENT_CHILD;
 use crate::error::Error;
 use crate::path::ZnodePath;
 use crate::session::protocol::{Fault, NodeMode, Refusal, Write};
@@ -13,6 +12,9 @@ use crate::session::wire::{self, Client, ErrorKind};
 /// The pause before a retry if the chroot was reported missing but exists. It prevents a busy loop while somebody keeps deleting
 /// the chroot.
 const CHROOT_PAUSE: Duration = Duration::from_millis(20);
+
+/// The name of the child that a new container gets and loses in one transaction.
+const TRANSIENT_CHILD: &str = "_zkcoord-child";
 
 /// The reason why the parent nodes could not be created.
 #[derive(Debug)]
@@ -32,9 +34,9 @@ impl ParentsError {
     }
 }
 
-/// Creates `path` and its missing ancestors as container nodes, as Curator does, or as persistent nodes if the server has no
-/// containers. Each container gets a temporary child, because a server only cleans up containers that have had a child, and the
-/// caller's own create may never succeed. Existing nodes are left unchanged. A deleted chroot is created again.
+/// Creates `path` and its missing ancestors as container nodes, as Curator does. Each container gets a temporary child,
+/// because a server only cleans up containers that have had a child, and the caller's own create may never succeed. Existing nodes
+/// are left unchanged. A deleted chroot is created again.
 pub(crate) async fn make_directory(link: &Link, path: &ZnodePath) -> Result<(), ParentsError> {
     let chain: Vec<&str> = path.ancestors().chain([path.as_str()]).collect();
     create_path_chain(link, &chain, NodeMode::Container).await
@@ -56,12 +58,11 @@ async fn create_path_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Resul
         let (path, data) = (chain[depth], &b""[..]);
         let (child, create) = (format!("{path}/{TRANSIENT_CHILD}"), Write::Create { path, data, mode });
         let writes = match mode {
-            NodeMode::Container if link.has_containers() => vec![
+            NodeMode::Container => vec![
                 create,
                 Write::Create { path: &child, data, mode: NodeMode::Persistent },
                 Write::Delete { path: &child, version: None },
             ],
-            NodeMode::Container => vec![create],
             _ => vec![create, Write::Set { path, data, version: None }],
         };
         match Box::pin(link.multi(&writes)).await.map_err(|refused| refused.fault) {

@@ -9,7 +9,6 @@ use super::high_water::HighWater;
 use super::multi_read::UnsupportedInSession;
 use super::unlistable::FailedListings;
 use crate::metrics::RequestDurations;
-use crate::session::protocol::Operations;
 
 /// What a client has learned about its servers, kept from one link to the next. Clones share the same state.
 #[derive(Clone, Debug, Default)]
@@ -27,15 +26,4 @@ impl ServerFacts {
     pub(crate) fn new(has_plain_handshake: bool) -> ServerFacts {
         ServerFacts { has_plain_handshake, ..ServerFacts::default() }
     }
-}
-
-/// What the server supports, as determined while connecting (`connect/support.rs`).
-#[derive(Debug)]
-pub(crate) struct Features {
-    pub(crate) lacking: Operations,
-    /// Whether the server answers multi-reads. `None` if the first multi-read has to find that out.
-    pub(crate) has_multi_read: Option<bool>,
-    /// Whether a new connection can resume the session after this link has ended.
-    pub(crate) resumes_sessions: bool,
-    pub(crate) is_keeper: bool,
 }

@@ -1,4 +1,4 @@
-//! Tracks when a connection last sent and received data, and when it must ping next. Only our transport supplies these times.
+//! Tracks when a connection last sent and received data, and when it must ping next. The transport supplies these times.
 //!
 //! A ping is due when nothing has been sent for 7/64 of the session timeout T, even if earlier pings are unanswered. So the
 //! session lives for as long as messages reach the server, however late it responds. The interval is slightly below the T/8

@@ -12,7 +12,7 @@ pub(crate) const MAX_MEMBERS: usize = 480;
 /// The maximum size of a combined request, well below [`MAX_REQUEST`].
 pub(crate) const MAX_BYTES: usize = 256 * 1024;
 
-/// The largest number of names in a response (`core/transport/async-net/src/answers.rs`).
+/// The largest number of names in a response (`core/platform/src/transport/answers.rs`).
 pub(crate) const MAX_NAMES: usize = 1 << 18;
 
 /// A path that never exists, for quorum syncs and test requests. Its parent is missing too, so no permission is checked.

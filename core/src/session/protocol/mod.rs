@@ -6,7 +6,6 @@ mod fault;
 mod lateness;
 pub(super) mod limits;
 mod listing;
-mod operations;
 mod request;
 mod watch;
 
@@ -15,6 +14,5 @@ pub(crate) use acl::{AclEntry, NodeAcl};
 pub(crate) use contact::Contact;
 pub(crate) use fault::{Fault, LinkEnd, MultiFault, Refusal, hexadecimal};
 pub(crate) use listing::{Listing, Names, SharedListing};
-pub(crate) use operations::{Operation, Operations};
 pub(crate) use request::{Children, Created, Entry, Found, NodeMode, Read, Stat, Write, Written};
 pub(crate) use watch::{Notification, Watch, WatchEvent};

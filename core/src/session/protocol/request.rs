@@ -8,7 +8,6 @@ use super::fault::Fault;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum NodeMode {
     Persistent,
-    PersistentSequential,
     Ephemeral,
     EphemeralSequential,
     /// The server deletes it some time after its last child is gone (from ZooKeeper 3.5.3).
@@ -21,7 +20,7 @@ impl NodeMode {
     }
 
     pub(crate) fn is_sequential(self) -> bool {
-        matches!(self, NodeMode::PersistentSequential | NodeMode::EphemeralSequential)
+        self == NodeMode::EphemeralSequential
     }
 }
 
@@ -74,8 +73,7 @@ pub(crate) struct Stat {
 pub(crate) struct Children {
     /// The number of children now.
     pub(crate) count: usize,
-    /// The number of children that have ever been deleted, modulo 2^31. On ClickHouse Keeper, every two writes to children also
-    /// add one.
+    /// The number of children that have ever been deleted, modulo 2^31.
     pub(crate) deleted: u32,
     /// `true` if a child was created or deleted after the last write of the node itself.
     pub(crate) changed_last: bool,

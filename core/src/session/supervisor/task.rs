@@ -6,19 +6,18 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::future::{FutureExt, OptionFuture, maybe_done, pending};
+use futures_util::future::{FutureExt, maybe_done, pending};
 
 use super::{CurrentSession, Supervisor};
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::runtime::{restarted, spawn};
 use crate::session::connect::{Backoff, ConnectFault, Diagnosis};
 use crate::session::link::Health;
-use crate::session::orphans::leftovers::Leftovers;
 use crate::session::protocol::{LinkEnd, hexadecimal};
 use crate::session::{BatchedLink, Link, LinkState, Session, State};
 use crate::util::time::Instant;
 
-/// How long a close waits for each of its steps: a connection, the deletion of leftovers, and the close request.
+/// How long a close waits for each of its steps: a connection, and the close request.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Supervisor {
@@ -47,64 +46,35 @@ impl Supervisor {
         if first.is_none() {
             self.set_state(State::Suspended);
         }
-        // Create the list of old sessions' nodes outside the task, so that it survives when the task is restarted after a panic.
-        let leftovers = Arc::<Leftovers>::default();
         let supervisor = self.clone();
-        spawn(restarted(Box::new(move || Box::pin(supervisor.clone().run(leftovers.clone(), first.take())))));
+        spawn(restarted(Box::new(move || Box::pin(supervisor.clone().run(first.take())))));
     }
 
     /// Keeps one session after another connected, until the client is closed. `current` is `None` if the client did not wait for
     /// its first session, or if this task is restarted after a panic.
-    async fn run(
-        self: Arc<Supervisor>,
-        leftovers: Arc<Leftovers>,
-        mut current: Option<(Arc<Session>, Arc<BatchedLink>)>,
-    ) {
+    async fn run(self: Arc<Supervisor>, mut current: Option<(Arc<Session>, Arc<BatchedLink>)>) {
         if current.is_none()
             && let Some(abandoned) = self.session_now()
         {
             abandoned.abandon();
         }
-        let mut backoff = Backoff::new(self.options().session_timeout);
         loop {
-            let mut pause = None;
             if let Some((session, link)) = current {
-                let opened = Instant::now();
-                let end = self.keep_connected(&session, link, &leftovers).await;
+                let end = self.keep_connected(&session, link).await;
                 session.set_link_state(LinkState::Gone);
-                let session = hexadecimal(session.id());
-                match end {
-                    SessionEnd::Closed => break,
-                    SessionEnd::Expired => tracing::warn!(%session, "the session expired; opening a new one"),
-                    SessionEnd::Disconnected => {
-                        tracing::warn!(%session, "the connection is lost, and the session with it; opening a new one");
-                        backoff.after_link(opened.elapsed());
-                        pause = Some(backoff.next());
-                    }
+                if end == SessionEnd::Closed {
+                    break;
                 }
+                tracing::warn!(session = %hexadecimal(session.id()), "the session expired; opening a new one");
             }
             if matches!(self.current.send_replace(CurrentSession::Opening), CurrentSession::Open(_)) {
                 self.expirations.fetch_add(1, Ordering::Relaxed);
                 self.set_state(State::Expired);
             }
-            let mut opening = Box::pin(async {
-                OptionFuture::from(pause.map(tokio::time::sleep)).await;
-                self.explain(self.open_until_success()).await
-            });
             let link = tokio::select! {
-                () = self.close_requested() => {
-                    if !leftovers.is_empty()
-                        && let Ok(link) = tokio::time::timeout(CLOSE_TIMEOUT, opening).await
-                    {
-                        close_last_session(&link, &leftovers).await;
-                    }
-                    break;
-                }
-                link = &mut opening => link,
+                () = self.close_requested() => break,
+                link = Box::pin(self.explain(self.open_until_success())) => link,
             };
-            if !leftovers.is_empty() {
-                spawn(leftovers.clone().delete_when_due(link.clone()));
-            }
             current = Some(self.publish_session(link));
         }
         self.current.send_replace(CurrentSession::Closed);
@@ -135,12 +105,7 @@ impl Supervisor {
     }
 
     /// Keeps one session connected until it has ended.
-    async fn keep_connected(
-        &self,
-        session: &Arc<Session>,
-        mut link: Arc<BatchedLink>,
-        leftovers: &Leftovers,
-    ) -> SessionEnd {
+    async fn keep_connected(&self, session: &Arc<Session>, mut link: Arc<BatchedLink>) -> SessionEnd {
         let mut backoff = Backoff::new(session.timeout());
         loop {
             let mut reconnecting = Box::pin(maybe_done(self.reconnect(&link, &mut backoff)));
@@ -148,19 +113,14 @@ impl Supervisor {
             tokio::select! {
                 biased;
                 end = self.follow_health(session, &link) => match end {
-                    LinkEnd::Disconnected if link.resumes_sessions() => {}
-                    // End the session at once, because its locks may already be gone: Keeper frees them when it is stopped.
-                    LinkEnd::Disconnected => {
-                        leftovers.add(session);
-                        return SessionEnd::Disconnected;
-                    }
+                    LinkEnd::Disconnected => {}
                     LinkEnd::Expired | LinkEnd::Closed => return SessionEnd::Expired,
                 },
                 () = self.close_requested() => {
                     // Mark the session as closed before sending the request. The close deletes this session's nodes, and a
                     // waiter of this client must not mistake that for a grant.
                     session.set_closed();
-                    close_last_session(&link, leftovers).await;
+                    close(&link).await;
                     return SessionEnd::Closed;
                 }
                 never = searching => never,
@@ -224,9 +184,7 @@ impl Supervisor {
         let (mut linked_at, mut refused_since) = (Some(Instant::now()), None);
         loop {
             last.wait_for(|health| *health != Health::Responsive).await;
-            if !last.resumes_sessions() {
-                last.cut();
-            } else if !last.has_ended() && !self.connector.should_replace(last).await {
+            if !last.has_ended() && !self.connector.should_replace(last).await {
                 let _until_the_next_check =
                     tokio::time::timeout(last.session_timeout() / 16, last.ended()).await;
                 continue;
@@ -262,7 +220,7 @@ impl Supervisor {
     ///
     /// # Errors
     /// `NOT_AUTHORIZED` if the servers refuse the authentication or the creation of the chroot, `UNSUPPORTED` if a server is too
-    /// old.
+    /// old or is ClickHouse Keeper.
     async fn open(&self) -> Result<Arc<Link>> {
         let mut backoff = Backoff::new(self.options().session_timeout);
         loop {
@@ -294,14 +252,6 @@ impl Supervisor {
     }
 }
 
-/// Deletes the nodes that earlier sessions have left behind, and then closes the client's last session.
-async fn close_last_session(link: &Link, leftovers: &Leftovers) {
-    if !leftovers.is_empty() {
-        let _bounded = tokio::time::timeout(CLOSE_TIMEOUT, leftovers.delete_all(link)).await;
-    }
-    close(link).await;
-}
-
 /// Closes the session of a link, and its connection. If no server receives the close request in time, the session ends by its
 /// timeout.
 async fn close(link: &Link) {
@@ -322,7 +272,5 @@ fn log_unconfirmed_close(session: i64) {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SessionEnd {
     Expired,
-    /// The connection was lost, and the servers resume no session.
-    Disconnected,
     Closed,
 }

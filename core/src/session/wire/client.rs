@@ -29,12 +29,11 @@ impl SessionKey {
 pub(crate) struct Client {
     zk: zk::Client,
     acls: Vec<zk::Acl>,
-    has_containers: bool,
 }
 
 impl Client {
-    pub(super) fn new(zk: zk::Client, acl: Acl, has_containers: bool) -> Client {
-        Client { zk, acls: acl_entries(acl), has_containers }
+    pub(super) fn new(zk: zk::Client, acl: Acl) -> Client {
+        Client { zk, acls: acl_entries(acl) }
     }
 
     pub(crate) fn session(&self) -> SessionKey {
@@ -178,8 +177,6 @@ impl Client {
     }
 
     fn create_options(&self, mode: NodeMode) -> zk::CreateOptions<'_> {
-        let mode =
-            if mode == NodeMode::Container && !self.has_containers { NodeMode::Persistent } else { mode };
         create_mode(mode).with_acls(zk::Acls::new(&self.acls))
     }
 }

@@ -24,7 +24,6 @@ pub(super) fn acl_entries(acl: Acl) -> Vec<zk::Acl> {
 pub(super) fn create_mode(mode: NodeMode) -> zk::CreateMode {
     match mode {
         NodeMode::Persistent => zk::CreateMode::Persistent,
-        NodeMode::PersistentSequential => zk::CreateMode::PersistentSequential,
         NodeMode::Ephemeral => zk::CreateMode::Ephemeral,
         NodeMode::EphemeralSequential => zk::CreateMode::EphemeralSequential,
         NodeMode::Container => zk::CreateMode::Container,

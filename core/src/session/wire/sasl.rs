@@ -2,7 +2,7 @@
 
 use std::future::poll_fn;
 
-pub(crate) use zkcoord_sasl::{KerberosError, Login, Progress, Tickets, load_kerberos};
+pub(crate) use zkcoord_platform::sasl::{KerberosError, Login, Progress, Tickets, load_kerberos};
 use zookeeper_client as zk;
 
 /// Makes a connection begin with a SASL exchange. Its mechanism and its credentials come from [`with_login`].

@@ -13,7 +13,7 @@
 use std::thread;
 use std::time::{Duration, SystemTime};
 
-use zkcoord::{Client, Counted, ErrorCode, OnceRun, Turn};
+use zkcoord::{Client, Counted, ErrorCode, OnceRun};
 
 use crate::Outcome;
 use crate::machine_clock::now;
@@ -30,7 +30,7 @@ pub(crate) fn main(arguments: &[String]) -> Outcome {
     let every = Duration::from_millis(every.parse()?);
     let job = client.once("/job").every(every).counted(Counted::from_name(counted)?);
     thread::sleep(Duration::from_micros((hour.parse::<i64>()? - now()).max(0) as u64));
-    while let Turn::Run(run) = job.begin().wait()? {
+    while let Ok(run) = job.begin().wait()? {
         println!("began {} {}", now(), SystemTime::UNIX_EPOCH.elapsed()?.as_secs());
         if fate == "hangs" {
             thread::sleep(Duration::MAX);

@@ -1,6 +1,6 @@
 //! Decodes the frames of one connection: the operation of each request, and the request of each reply.
 
-use super::imitation::operations;
+use super::multi::operations;
 use super::rules::Fired;
 use crate::wire::{Decoder, code};
 

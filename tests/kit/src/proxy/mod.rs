@@ -3,7 +3,7 @@
 
 mod conversation;
 mod imitation;
-mod keeper_answers;
+mod multi;
 mod op;
 mod pipe;
 mod rules;
@@ -15,7 +15,6 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
 use crate::{Error, wire};
-use keeper_answers::KeeperAnswers;
 use rules::{Active, Fired, Random, Target, When};
 use state::{Close, Shared};
 
@@ -77,7 +76,6 @@ impl Frame {
 pub struct Proxy {
     shared: Arc<Shared>,
     address: SocketAddr,
-    upstream: String,
     accepting: Option<JoinHandle<()>>,
 }
 
@@ -89,7 +87,7 @@ impl Proxy {
         let shared = Arc::new(Shared::new());
         let (state, server) = (shared.clone(), upstream.to_owned());
         let accepting = thread::spawn(move || pipe::accept(&state, &listener, &server));
-        Ok(Self { shared, address, upstream: upstream.to_owned(), accepting: Some(accepting) })
+        Ok(Self { shared, address, accepting: Some(accepting) })
     }
 
     /// Returns the address for clients.
@@ -129,13 +127,12 @@ impl Proxy {
         self.shared.change(|state| state.hidden.push(code));
     }
 
-    /// Closes the connection when a client sends an operation with this code, also inside a multi, as ClickHouse Keeper does with
-    /// operations that it does not know.
+    /// Closes the connection when a client sends an operation with this code.
     pub fn close_at_operation(&self, code: i32) {
         self.shared.change(|state| state.closing.push(code));
     }
 
-    /// Lets an operation pass at which the connection was closed so far, as a Keeper does whose feature flag for it is set.
+    /// Ends the effect of [`close_at_operation`](Proxy::close_at_operation).
     pub fn allow_operation(&self, code: i32) {
         self.shared.change(|state| state.closing.retain(|closing| *closing != code));
     }
@@ -143,21 +140,12 @@ impl Proxy {
     /// Makes the server behave as if it were another one, and answer the command `srvr` accordingly.
     pub fn imitate(&self, server: Imitation) {
         self.shared.change(|state| {
-            let lacking = if server.is_keeper() { &mut state.closing } else { &mut state.hidden };
-            lacking.extend_from_slice(server.lacks());
+            match server {
+                Imitation::Keeper => state.closing.push(wire::code::SASL),
+                Imitation::ZooKeeper34 => state.hidden.extend(Imitation::AFTER_3_4),
+            }
             state.imitation = Some(server);
-            state.keeper = server.is_keeper().then(KeeperAnswers::default);
-            state.renews_sessions |= server.is_keeper();
         });
-    }
-
-    /// Stops an imitated Keeper in good order: it [refuses](Proxy::refuse) connections, and closes the sessions of those that it had.
-    pub fn stop_in_order(&self) -> Result<(), Error> {
-        let sessions: Vec<i64> =
-            self.shared.lock().connections.values().filter_map(|open| open.session_id).collect();
-        self.refuse(true);
-        let hosts = std::slice::from_ref(&self.upstream);
-        sessions.into_iter().try_for_each(|id| wire::end_session(hosts, id, &wire::password_of(id)))
     }
 
     /// Opens a new session for each client that connects from now on, also if it wants to continue another one.

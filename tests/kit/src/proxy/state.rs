@@ -6,11 +6,10 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use super::conversation::{Conversation, Summary};
-use super::imitation::{Imitation, operations};
-use super::keeper_answers::{HANDSHAKE_LENGTH, KeeperAnswers};
+use super::imitation::{Imitation, KEEPER_HANDSHAKE_LENGTH};
 use super::rules::{Active, Target, first_to_fire};
 use super::{Direction, Frame};
-use crate::wire::{Decoder, code};
+use crate::wire::code;
 
 /// An operation code that no server knows.
 const UNKNOWN_CODE: i32 = 999;
@@ -30,8 +29,6 @@ pub(super) struct State {
     /// The codes of operations at which the connection is closed.
     pub(super) closing: Vec<i32>,
     pub(super) imitation: Option<Imitation>,
-    /// Set if the imitation is one of ClickHouse Keeper.
-    pub(super) keeper: Option<KeeperAnswers>,
     pub(super) renews_sessions: bool,
     pub(super) hold_requests: bool,
     pub(super) hold_replies: bool,
@@ -53,10 +50,6 @@ pub(super) struct Connection {
     server: Arc<TcpStream>,
     pub(super) conversation: Conversation,
     half_closed: bool,
-    /// Known from the answer to the handshake on.
-    pub(super) session_id: Option<i64>,
-    /// The requests that await Keeper's answer, by their numbers.
-    requests: BTreeMap<i32, Vec<u8>>,
 }
 
 /// The way in which a connection is closed.
@@ -102,8 +95,6 @@ impl Shared {
                 server: server.clone(),
                 conversation: Conversation::default(),
                 half_closed: false,
-                session_id: None,
-                requests: BTreeMap::new(),
             };
             state.connections.insert(state.last_connection, connection);
             Some(state.last_connection)
@@ -125,7 +116,7 @@ impl Shared {
                 Direction::ToClient => state.receive_reply(connection, frame)?,
             };
             let Summary { code, xid, path, error } = summary;
-            let closes = direction == Direction::ToServer && code != code::CONNECT && state.closes_at(frame);
+            let closes = direction == Direction::ToServer && state.closing.contains(&code);
             let is_handshake = direction == Direction::ToServer && code == code::CONNECT;
             let resumes = is_handshake && frame.get(16..24).is_some_and(|session| session != [0; 8]);
             let passed = passed && !closes;
@@ -136,7 +127,11 @@ impl Shared {
                 // The id of the session to be continued, behind the version, the last transaction and the timeout.
                 frame[16..24].fill(0);
             }
-            state.imitate_keeper(connection, direction, code, xid, frame);
+            if (direction, code, state.imitation)
+                == (Direction::ToClient, code::CONNECT, Some(Imitation::Keeper))
+            {
+                frame.truncate(KEEPER_HANDSHAKE_LENGTH);
+            }
             state.frames.push(Frame { connection, direction, code, xid, path, error, passed, resumes, at });
             passed.then(|| Instant::now() + state.delay)
         })
@@ -202,42 +197,6 @@ impl State {
             fired.add();
         }
         Some((summary, loses_reply.is_none()))
-    }
-
-    /// Remembers a request, or turns its answer into Keeper's, if the proxy imitates that.
-    fn imitate_keeper(
-        &mut self,
-        connection: usize,
-        direction: Direction,
-        code: i32,
-        xid: i32,
-        frame: &mut Vec<u8>,
-    ) {
-        let (Some(keeper), Some(connection)) = (&mut self.keeper, self.connections.get_mut(&connection))
-        else {
-            return;
-        };
-        match (direction, code) {
-            (Direction::ToServer, code::CONNECT) => {}
-            (Direction::ToServer, _) => drop(connection.requests.insert(xid, frame.clone())),
-            (Direction::ToClient, code::CONNECT) => {
-                // It follows the version and the timeout.
-                connection.session_id = frame.get(8..).and_then(|rest| Decoder(rest).long());
-                frame.truncate(HANDSHAKE_LENGTH);
-            }
-            (Direction::ToClient, _) => {
-                if let Some(answer) =
-                    connection.requests.remove(&xid).and_then(|request| keeper.answer(&request, frame))
-                {
-                    *frame = answer;
-                }
-            }
-        }
-    }
-
-    /// Returns whether a request ends its connection.
-    fn closes_at(&self, frame: &[u8]) -> bool {
-        !self.closing.is_empty() && operations(frame).iter().any(|code| self.closing.contains(code))
     }
 
     fn holds(&self, direction: Direction) -> bool {

@@ -106,6 +106,9 @@ pub(crate) async fn try_compute<T: Send + 'static>(
     Ok(compute(work).await)
 }
 
+/// Does nothing, because the exit would close the clients of finished runs on a thread that has no world.
+pub(crate) fn at_exit(_function: fn()) {}
+
 pub mod callback {
     use crate::error::Result;
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 use tokio::task::JoinSet;
-use zkcoord_ensemble::{Fault, Millis};
+use zkcoord_memory_server::ensemble::{Fault, Millis};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host};
 

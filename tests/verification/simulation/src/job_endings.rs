@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use zkcoord::{Client, Error, Guard, Once, Result};
-use zkcoord_ensemble::{Config, Millis};
+use zkcoord_memory_server::ensemble::{Config, Millis};
 use zkcoord_world::{self as world, Host, sleep};
 
 use crate::costs::{FIRST_SERVER, measure};
@@ -119,8 +119,7 @@ async fn play(state: State, operator: Operator, end: End) -> Result<String> {
         _ => {}
     }
     let status = job.status().await?;
-    let next =
-        job.begin_or_skip().timeout(Duration::ZERO).await?.map_or_else(|skip| skip.why.name(), |_| "runs");
+    let next = job.begin().timeout(Duration::ZERO).await?.map_or_else(|skip| skip.why.name(), |_| "runs");
     let flags =
         [(status.triggered, " triggered"), (status.overdue, " overdue"), (!has_run, " (did not start)")];
     let flags: String = flags.into_iter().filter_map(|(is_set, word)| is_set.then_some(word)).collect();
@@ -149,7 +148,7 @@ async fn run(end: End) -> Result<()> {
 }
 
 async fn take_turn(client: &Client, job: &Once, end: End) -> Result<()> {
-    let Ok(run) = job.begin_or_skip().timeout(Duration::ZERO).await? else { return Ok(()) };
+    let Ok(run) = job.begin().timeout(Duration::ZERO).await? else { return Ok(()) };
     sleep(RUN_TIME).await;
     match end {
         End::Success => run.succeed().await?,

@@ -2,7 +2,7 @@
 
 use std::cell::RefCell;
 
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, Host, network};
 
 use crate::faults::{Kind, MAX_LAG};

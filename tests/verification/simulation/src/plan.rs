@@ -1,7 +1,6 @@
 //! The settings of one run, drawn from its seed.
 
-use zkcoord_ensemble::{Config, Millis};
-use zkcoord_world::Setup;
+use zkcoord_memory_server::ensemble::{Config, Millis};
 use zkcoord_world::balancer::Policy;
 
 use crate::faults::Kind;
@@ -10,7 +9,8 @@ use crate::random::{chance, one_of, up_to};
 #[derive(Clone, Debug)]
 pub struct Plan {
     pub servers: Config,
-    pub setup: Setup,
+    /// The longest time that a message takes between a host and a server, unless there is a fault.
+    pub latency: Millis,
     /// The clients have the address of a load balancer instead of a list.
     pub balancer: Option<Policy>,
     pub session_timeout: Millis,
@@ -42,7 +42,7 @@ impl Plan {
 
     /// Returns the longest time that a write takes without a fault.
     pub fn round_trip(&self) -> Millis {
-        2 * self.setup.latency + 3 * self.servers.latency + self.servers.backlog + self.servers.log_delay + 2
+        2 * self.latency + 3 * self.servers.latency + self.servers.backlog + self.servers.log_delay + 2
     }
 
     /// Returns the clients' option `grace_period`.
@@ -73,11 +73,12 @@ impl Plan {
         if load < 0.3 {
             plan.servers.backlog = plan.servers.log_delay;
         }
-        // Flapping matters only while commits are slower than reconnects, and most without the patch. That would be too rare by chance.
+        // Flapping matters only while commits are slower than reconnects. That would be too rare by chance.
         if random.f64() < 0.1 {
             (plan.faults, plan.has_correlated_faults) = (vec![Kind::FlapConnections], false);
             plan.servers.log_delay = random.u64(plan.session_timeout / 40..=plan.session_timeout / 20);
-            plan.setup.is_patched = random.f64() < 0.25;
+            // This draw keeps the runs of `seeds.txt` as they are.
+            random.f64();
         }
         if random.f64() < 0.4 {
             plan.balancer = random.choice([Policy::Random, Policy::RoundRobin, Policy::Sticky]);
@@ -111,7 +112,8 @@ impl Plan {
                 is_old: chance(0.5),
                 seed: fastrand::u64(..),
             },
-            setup: Setup { is_patched: chance(0.75), latency: up_to(20) },
+            // The first draw keeps the runs of `seeds.txt` as they are.
+            latency: (chance(0.75), up_to(20)).1,
             balancer: None,
             session_timeout: tick * one_of(&[2, 5, 5, 15]),
             has_chroot: chance(0.3),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{OptionFuture, join_all};
 use zkcoord::{Acl, Client, SweepOptions};
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, Host, balancer};
 
 use crate::caller::Caller;

@@ -15,7 +15,7 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 use parking_lot::Mutex;
 use tokio::time::timeout;
-use zkcoord_ensemble::{Ensemble, Millis};
+use zkcoord_memory_server::ensemble::{Ensemble, Millis};
 use zkcoord_world::{self as world, Detail, History, Host, Violation};
 
 use crate::caller::Caller;
@@ -60,7 +60,7 @@ async fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
         nested::NAME => nested::plan(),
         _ => Plan::random(),
     };
-    world::begin(plan.setup, Ensemble::with_journal(plan.servers.clone()), detail);
+    world::begin(plan.latency, Ensemble::with_journal(plan.servers.clone()), detail);
     world::connection_limit::share_address();
     world::note(format_args!("{name}: {plan:?}"));
     if let Some(policy) = plan.balancer {
@@ -173,10 +173,7 @@ fn check_servers(plan: &Plan) {
     if !plan.faults.contains(&faults::Kind::Throttle) {
         check!(NoWatchIsLeft, watch.is_none(), "{watch:?}");
     }
-    // Without the patch, a handshake that comes late can cause this (`barrier.rs` in the core). None does while connections only flap.
-    if plan.setup.is_patched || plan.faults == [faults::Kind::FlapConnections] {
-        let request = world::ensemble(|ensemble| ensemble.misanswered());
-        let request = request.filter(|(connection, xid)| world::network::was_answered(*connection, *xid));
-        check!(WriteGetsItsOwnResponse, request.is_none(), "connection and request {request:?}");
-    }
+    let request = world::ensemble(|ensemble| ensemble.misanswered());
+    let request = request.filter(|(connection, xid)| world::network::was_answered(*connection, *xid));
+    check!(WriteGetsItsOwnResponse, request.is_none(), "connection and request {request:?}");
 }

@@ -1,6 +1,6 @@
 //! What the servers really stored while a call was under way.
 
-use zkcoord_ensemble::{Commit, Ensemble, Incarnation, Millis, SessionId};
+use zkcoord_memory_server::ensemble::{Commit, Ensemble, Incarnation, Millis, SessionId};
 use zkcoord_world as world;
 
 use crate::caller::Caller;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{Detail, Violation};
 
 use crate::run::{Report, run};

@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use zkcoord_ensemble::{ConnectionId, Millis, Request, Response, SessionId, Stat, ToClient, ToServer, User};
+use zkcoord_memory_server::ensemble::{
+    ConnectionId, Millis, Request, Response, SessionId, Stat, ToClient, ToServer, User,
+};
 
 /// The timeout of all sessions, which the model and the real servers both grant.
 pub(crate) const SESSION: Millis = 40_000;

@@ -2,7 +2,9 @@
 
 use std::collections::VecDeque;
 
-use zkcoord_ensemble::{Code, Event, Mode, Read, Request, Response, Stat, ToClient, WatchKind, Write};
+use zkcoord_memory_server::ensemble::{
+    Code, Event, Mode, Read, Request, Response, Stat, ToClient, WatchKind, Write,
+};
 use zkcoord_testkit::wire::{Decoder, Encoder, code};
 
 pub(crate) const CHECK: i32 = 13;

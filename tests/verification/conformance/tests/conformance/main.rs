@@ -21,8 +21,8 @@ use fastrand::Rng;
 use model::Model;
 use real::Real;
 use script::Script;
-use zkcoord_ensemble::{Acl, Config, Data, Mode, Request, Write};
 use zkcoord_memory_server::MemoryServer;
+use zkcoord_memory_server::ensemble::{Acl, Config, Data, Mode, Request, Write};
 use zkcoord_testkit::{Builder, Observer, ZooKeeper, eventually};
 
 const CONNECT: Step = Step::Connect { connection: 0, server: 0, session: None, user: None };

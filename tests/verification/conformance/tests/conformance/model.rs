@@ -2,7 +2,9 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use zkcoord_ensemble::{Config, ConnectionId, Ensemble, Millis, SessionId, ToClient, ToServer, Tree};
+use zkcoord_memory_server::ensemble::{
+    Config, ConnectionId, Ensemble, Millis, SessionId, ToClient, ToServer, Tree,
+};
 
 use crate::clients::Servers;
 

@@ -6,7 +6,9 @@ use std::net::TcpStream;
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
-use zkcoord_ensemble::{ConnectionId, Mode, Read, Request, Response, SessionId, ToClient, ToServer, User};
+use zkcoord_memory_server::ensemble::{
+    ConnectionId, Mode, Read, Request, Response, SessionId, ToClient, ToServer, User,
+};
 use zkcoord_testkit::wire::{Decoder, Encoder, read_frame, write_frame};
 use zkcoord_testkit::{ZooKeeper, eventually};
 

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use fastrand::Rng;
-use zkcoord_ensemble::{Acl, ConnectionId, Data, MAX_REQUEST, Mode, Read, Request, Tree, WatchKind, Write};
+use zkcoord_memory_server::ensemble::{
+    Acl, ConnectionId, Data, MAX_REQUEST, Mode, Read, Request, Tree, WatchKind, Write,
+};
 
 use crate::clients::Step;
 use crate::{create, encoding};

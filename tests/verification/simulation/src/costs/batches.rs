@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::{try_join, try_join_all};
 use zkcoord::{Client, ErrorCode, RateLimiter, Result};
-use zkcoord_ensemble::{Config, Millis};
+use zkcoord_memory_server::ensemble::{Config, Millis};
 use zkcoord_world::{self as world, traffic};
 
 use super::{FIRST_SERVER, measure};

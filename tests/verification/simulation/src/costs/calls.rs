@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use zkcoord::{Client, Guard, Lookup, Op, RateLimiter, Result, Turn};
-use zkcoord_ensemble::{Config, Millis};
+use zkcoord::{Client, Guard, Lookup, OnceRun, Op, RateLimiter, Result, Skip};
+use zkcoord_memory_server::ensemble::{Config, Millis};
 use zkcoord_world::{self as world, network, traffic};
 
 use super::{FIRST_SERVER, measure};
@@ -98,8 +98,8 @@ fn counters_and_limits() {
 }
 
 fn jobs() {
-    let run = async |begin: Op<Turn>| match begin.await? {
-        Turn::Run(run) => run.succeed().await,
+    let run = async |begin: Op<std::result::Result<OnceRun, Skip>>| match begin.await? {
+        Ok(run) => run.succeed().await,
         _ => Ok(()),
     };
     row!("job, new key", |client, n| => run(client.once("/app/job").key(n.to_string()).begin()).await);

@@ -2,7 +2,7 @@
 
 use futures_util::future::try_join_all;
 use zkcoord::{Client, Result};
-use zkcoord_ensemble::{Config, Millis};
+use zkcoord_memory_server::ensemble::{Config, Millis};
 use zkcoord_world::{self as world, network, traffic};
 
 use super::{FIRST_SERVER, SEEDS, mean, measure};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use zkcoord::{Client, RateLimiter, Result};
-use zkcoord_ensemble::{Config, Millis};
+use zkcoord_memory_server::ensemble::{Config, Millis};
 use zkcoord_world::{self as world, network};
 
 use super::{FIRST_SERVER, SEEDS, mean, measure};

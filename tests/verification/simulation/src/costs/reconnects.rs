@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use futures_util::future::try_join_all;
 use zkcoord::{Client, Guard, Result, State};
-use zkcoord_ensemble::{Config, Fault, Millis};
+use zkcoord_memory_server::ensemble::{Config, Fault, Millis};
 use zkcoord_world::balancer::{self, Policy};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::timeout;
 use zkcoord::{Client, Result};
-use zkcoord_ensemble::{Config, Millis};
+use zkcoord_memory_server::ensemble::{Config, Millis};
 use zkcoord_world::{self as world, Host, network, sleep};
 
 use super::{FIRST_SERVER, measure};

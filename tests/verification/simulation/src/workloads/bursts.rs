@@ -1,7 +1,7 @@
 //! A slow response lets a client bunch the permits of a small burst, but only until it has had enough fast ones.
 
 use futures_util::future::join_all;
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{network, sleep};
 
 use super::limits::Limit;

@@ -9,7 +9,7 @@ use std::fmt::Display;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use zkcoord::{Guard, Op, Result};
-use zkcoord_ensemble::SessionId;
+use zkcoord_memory_server::ensemble::SessionId;
 use zkcoord_world as world;
 
 use super::Workload;

@@ -3,7 +3,7 @@
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join};
 use zkcoord::{ErrorCode, unique_owner, within};
-use zkcoord_ensemble::Fault;
+use zkcoord_memory_server::ensemble::Fault;
 use zkcoord_world::balancer::{self, Policy};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host, sleep};

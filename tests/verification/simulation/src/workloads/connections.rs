@@ -4,7 +4,7 @@
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use zkcoord::{Guard, State};
-use zkcoord_ensemble::{Fault, Tree};
+use zkcoord_memory_server::ensemble::{Fault, Tree};
 use zkcoord_world::balancer::{self, Policy};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host, sleep};

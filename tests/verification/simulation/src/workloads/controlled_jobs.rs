@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use zkcoord::{ErrorCode, Guard, JobStatus, Once, Op};
-use zkcoord_ensemble::{Commit, Millis};
+use zkcoord_memory_server::ensemble::{Commit, Millis};
 use zkcoord_world::{self as world, Host, sleep};
 
 use super::run_loops::Failure;

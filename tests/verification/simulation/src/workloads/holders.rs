@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use zkcoord::{Guard, Loss};
-use zkcoord_ensemble::{Millis, SessionId};
+use zkcoord_memory_server::ensemble::{Millis, SessionId};
 use zkcoord_world::{self as world, Host};
 
 use super::queues::is_reader;

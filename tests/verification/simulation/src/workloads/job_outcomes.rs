@@ -6,8 +6,8 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::timeout;
-use zkcoord::{Counted, ErrorCode, Guard, Once, Turn};
-use zkcoord_ensemble::Millis;
+use zkcoord::{Counted, ErrorCode, Guard, Once, Skip, SkipReason};
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, sleep};
 
 use super::Workload;
@@ -138,8 +138,10 @@ impl Workload for JobOutcomes {
         Box::pin(async move {
             let calls = std::mem::take(&mut *self.calls.lock());
             for (key, progress) in calls {
-                let is_done =
-                    matches!(caller.expect("begin", self.job(caller, key).begin()).await, Turn::Done { .. });
+                let is_done = matches!(
+                    caller.expect("begin", self.job(caller, key).begin()).await,
+                    Err(Skip { why: SkipReason::Done, .. })
+                );
                 match progress {
                     Progress::Finished => check!(FinishedJobIsRecorded, is_done, "job {key}"),
                     Progress::NotStarted => check!(UnusedTurnIsWithdrawn, !is_done, "job {key}"),

@@ -1,7 +1,7 @@
 //! An election that is used as a latch, which the workload `untold` stages. Random faults rarely lead to a retained leader.
 
 use zkcoord::{OnError, WorkOutcome, unique_owner};
-use zkcoord_ensemble::Fault;
+use zkcoord_memory_server::ensemble::Fault;
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host, sleep};
 

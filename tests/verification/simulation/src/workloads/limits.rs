@@ -1,6 +1,6 @@
 //! The limits of a rate limiter that may be in force (docs/rate-limits.md, "Changing a limit").
 
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::Host;
 
 use super::span::{Moment, Span};

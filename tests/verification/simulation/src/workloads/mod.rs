@@ -46,7 +46,7 @@ pub mod year;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 
 use crate::caller::Caller;
 use crate::plan::Plan;

@@ -10,8 +10,8 @@ use std::ops::RangeInclusive;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use zkcoord::{ErrorCode, Guard, Op, SweepOptions, Turn};
-use zkcoord_ensemble::{Commit, Millis, SessionId};
+use zkcoord::{ErrorCode, Guard, Op, SweepOptions};
+use zkcoord_memory_server::ensemble::{Commit, Millis, SessionId};
 use zkcoord_world::{self as world, Host};
 
 use super::Workload;
@@ -74,7 +74,7 @@ async fn use_below(caller: &Caller, path: &str) -> Option<()> {
             // The workload of jobs judges their deadlines.
             let begin =
                 caller.trying().call_with(format!("begin {path}"), job.begin(), Patience::Unlimited).await;
-            if let Turn::Run(run) = value(begin, ERRORS)? {
+            if let Ok(run) = value(begin, ERRORS)? {
                 call(caller, "succeed", path, run.succeed()).await?;
             }
             call(caller, "forget", path, job.forget()).await

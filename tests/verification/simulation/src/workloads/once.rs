@@ -6,8 +6,8 @@ use std::time::UNIX_EPOCH;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
-use zkcoord::{Counted, ErrorCode, Once, OnceRun, Turn};
-use zkcoord_ensemble::Millis;
+use zkcoord::{Counted, ErrorCode, Once, OnceRun, Skip, SkipReason};
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, Host, sleep};
 
 use super::Workload;
@@ -103,7 +103,7 @@ impl Jobs {
         let outcome = caller.call(format!("begin {number}"), self.job(caller, number).begin()).await;
         ask.span.ended = Moment::now();
         match &outcome {
-            Some(Ok(Turn::Run(run))) => {
+            Some(Ok(Ok(run))) => {
                 ask.token = Some(run.guard().token());
                 if self.counted == Counted::Start {
                     ask.counted.end(&outcome);
@@ -117,10 +117,10 @@ impl Jobs {
         }
         self.with(number, |history| history.asks[index] = ask);
         match value(outcome, &[ErrorCode::LockLost, ErrorCode::Indeterminate]) {
-            Some(Turn::Run(run)) => self.run(caller, number, index, run).await,
-            Some(Turn::Done { .. }) => self.with(number, |history| self.check_done(history, ask.span)),
-            Some(Turn::Running { by, .. }) => self
+            Some(Ok(run)) => self.run(caller, number, index, run).await,
+            Some(Err(Skip { why: SkipReason::Running, by, .. })) => self
                 .with(number, |history| check_running(history, Period::since(caller, span.began.time), &by)),
+            Some(Err(_)) => self.with(number, |history| self.check_done(history, ask.span)),
             None => {}
         }
     }
@@ -310,7 +310,7 @@ impl Workload for Jobs {
             for (number, mut history) in histories {
                 let began = Moment::now();
                 match caller.expect("begin", self.job(caller, number).begin()).await {
-                    Turn::Run(run) => {
+                    Ok(run) => {
                         let token = Some(run.guard().token());
                         history.asks.push(Ask {
                             host: caller.host,
@@ -321,10 +321,10 @@ impl Workload for Jobs {
                         });
                         caller.expect("succeed", run.succeed()).await;
                     }
-                    Turn::Done { .. } => self.check_done(&history, Span::since(began)),
-                    Turn::Running { by, .. } => {
+                    Err(Skip { why: SkipReason::Running, by, .. }) => {
                         world::violation("job never ends", format!("job {number}, by {by}"))
                     }
+                    Err(_) => self.check_done(&history, Span::since(began)),
                 }
                 self.check_runs(number, &history);
             }

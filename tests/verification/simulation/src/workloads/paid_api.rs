@@ -4,7 +4,7 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join, join_all};
 use parking_lot::Mutex;
 use zkcoord::{ErrorCode, PermitReservation, RateLimiter};
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, sleep};
 
 use super::Workload;

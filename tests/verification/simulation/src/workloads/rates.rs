@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 use zkcoord::RateLimiter;
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, network, sleep};
 
 use super::limits::Limit;

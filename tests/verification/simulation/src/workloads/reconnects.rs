@@ -1,7 +1,7 @@
 //! Reconnects that the workload `connections` stages for a holder, with a list of addresses or behind a round-robin balancer.
 
 use zkcoord::{Guard, OnUnreachable, State};
-use zkcoord_ensemble::Fault;
+use zkcoord_memory_server::ensemble::Fault;
 use zkcoord_world::balancer::{self, Policy};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host, sleep};
@@ -67,8 +67,8 @@ async fn silent_server(caller: &Caller, guard: &Guard) {
         network::reset(caller.host);
         // With one address, the server might only be busy, so the client takes as long as its lease allows.
         sleep(if caller.plan.balancer.is_some() { timeout * 5 / 8 } else { timeout / 4 }).await;
-        // With our transport it waits that long for its first hedge. If that meets the silent server too, it saves only its session.
-        let is_unlucky = caller.plan.balancer.is_some() && caller.plan.setup.is_patched && rotation.len() > 2;
+        // It waits that long for its first hedge. If that meets the silent server too, it saves only its session.
+        let is_unlucky = caller.plan.balancer.is_some() && rotation.len() > 2;
         let latest = world::now() + if is_unlucky { timeout / 4 } else { 0 };
         let is_connected = || caller.client.state().ok() == Some(State::Connected);
         while !is_connected() && world::now() < latest {
@@ -183,13 +183,7 @@ async fn all_silent(caller: &Caller) {
     let (before, _) = network::connections_of(*host);
     sleep(timeout).await;
     let attempts = network::connections_of(*host).0 - before;
-    let allowed = match (plan.setup.is_patched, plan.balancer) {
-        (true, Some(_)) => 3,
-        (true, None) => 4,
-        // Each handshake times out after a quarter of the session timeout.
-        (false, Some(_)) => 5,
-        (false, None) => 5 * plan.servers.servers,
-    };
+    let allowed = if plan.balancer.is_some() { 3 } else { 4 };
     check!(AttemptsAreBounded, attempts <= allowed, "{attempts}, without a lease to save");
     sleep(timeout).await;
 }

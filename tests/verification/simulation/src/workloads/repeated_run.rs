@@ -2,8 +2,8 @@
 
 use std::time::SystemTime;
 
-use zkcoord::{Once, Turn};
-use zkcoord_ensemble::Millis;
+use zkcoord::Once;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, sleep};
 
 use super::span::millis;
@@ -30,7 +30,7 @@ pub async fn check(caller: &Caller) {
 
 /// Returns the scheduled time of the run, or `None` if the job is skipped.
 async fn run(caller: &Caller, job: &Once, succeeds: bool) -> Option<SystemTime> {
-    let Turn::Run(run) = caller.expect("begin", job.begin()).await else { return None };
+    let Ok(run) = caller.expect("begin", job.begin()).await else { return None };
     caller.expect("end", if succeeds { run.succeed() } else { run.guard().release() }).await;
     run.guard().due()
 }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, Host, sleep};
 
 use super::span::{Clocks, millis};

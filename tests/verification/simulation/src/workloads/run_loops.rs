@@ -10,7 +10,7 @@ use futures_util::future::{BoxFuture, join};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use zkcoord::{ErrorCode, Guard, Loss};
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, Host, sleep};
 
 use super::functions::{Functions, Piece};

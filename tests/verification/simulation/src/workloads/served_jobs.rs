@@ -5,7 +5,7 @@ use std::pin::pin;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use zkcoord::{Counted, ErrorCode, Guard};
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, Host, sleep};
 
 use super::Workload;

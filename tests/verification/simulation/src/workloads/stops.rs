@@ -4,7 +4,7 @@
 use futures_util::future::join;
 use tokio::sync::mpsc;
 use zkcoord::{Guard, Loss, OnError, RunLoop, Verdict, Work, WorkOutcome, unique_owner, within};
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, sleep};
 
 use super::run_loops::Recipe;

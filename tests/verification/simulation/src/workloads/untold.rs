@@ -16,9 +16,10 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use zkcoord::{
-    Election, ErrorCode, Guard, OnError, OnceRun, RunLoop, Turn, WorkOutcome, unique_owner, within,
+    Election, ErrorCode, Guard, OnError, OnceRun, RunLoop, Skip, SkipReason, WorkOutcome, unique_owner,
+    within,
 };
-use zkcoord_ensemble::{Millis, SessionId};
+use zkcoord_memory_server::ensemble::{Millis, SessionId};
 use zkcoord_world as world;
 
 use super::Workload;
@@ -163,7 +164,7 @@ impl Untold {
 
     async fn job(&self, caller: &Caller) -> Option<Holder> {
         let path = format!("{PATH}/{}", world::order());
-        let Turn::Run(run) = caller.client.once(&path).key("ship").begin().await.ok()? else { return None };
+        let Ok(run) = caller.client.once(&path).key("ship").begin().await.ok()? else { return None };
         let owner = unique_owner();
         run.start(owner, true).ok()?;
         let holder = self.work(caller, &path, run.guard(), Some(owner), None, None).await;
@@ -354,7 +355,11 @@ impl Workload for Untold {
             let paths = std::mem::take(&mut *self.lost_jobs.lock());
             for path in paths {
                 let turn = caller.expect("begin", caller.client.once(&path).key("ship").begin()).await;
-                check!(LostJobIsNotRecorded, !matches!(turn, Turn::Done { .. }), "{path}");
+                check!(
+                    LostJobIsNotRecorded,
+                    !matches!(turn, Err(Skip { why: SkipReason::Done, .. })),
+                    "{path}"
+                );
             }
             // Shorter sessions leave no time for the servers' election.
             if self.recipe == Recipe::Election && caller.plan.session_timeout >= 10_000 {

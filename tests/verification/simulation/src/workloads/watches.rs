@@ -6,7 +6,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use zkcoord::{Contender, Counter, CounterFormat, ErrorCode, Member, Result, Stored, Subscription};
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world as world;
 
 use super::span::value;

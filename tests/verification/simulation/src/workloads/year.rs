@@ -6,7 +6,7 @@ use std::sync::Arc;
 use futures_util::future::{BoxFuture, join, join_all};
 use parking_lot::Mutex;
 use zkcoord::Guard;
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, Host, sleep};
 
 use super::Workload;

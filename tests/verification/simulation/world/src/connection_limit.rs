@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use zkcoord_ensemble::{ConnectionId, Millis, ToClient, ToServer};
+use zkcoord_memory_server::ensemble::{ConnectionId, Millis, ToClient, ToServer};
 
 use crate::{Host, with};
 

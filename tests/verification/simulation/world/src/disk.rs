@@ -3,7 +3,7 @@
 //! Writes and new sessions that arrive during one fsync share the next. Reads and pings queue behind them, so they wait as long. Only
 //! the handshake of a resumed session does not. A request renews its session on arrival, so only its response is delayed.
 
-use zkcoord_ensemble::{Millis, ToServer};
+use zkcoord_memory_server::ensemble::{Millis, ToServer};
 
 use crate::with;
 

@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use tokio::task::JoinHandle;
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 
 use crate::with;
 

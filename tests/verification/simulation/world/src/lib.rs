@@ -30,14 +30,15 @@ use std::time::Duration;
 use tokio::runtime::{Builder, RngSeed};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
-use zkcoord_ensemble::{Ensemble, Millis};
+use zkcoord_memory_server::ensemble::{Ensemble, Millis};
 
 pub use history::{Detail, History, Violation, count, has_violation, note, order, violation};
 pub use host::Host;
 
 struct World {
     start: Instant,
-    setup: Setup,
+    /// The longest time that a message takes between a host and a server, unless there is a fault.
+    latency: Millis,
     ensemble: Ensemble,
     hosts: Vec<host::State>,
     network: network::Network,
@@ -51,15 +52,6 @@ struct World {
     changed: Arc<Notify>,
 }
 
-/// The properties of a run that the core can observe.
-#[derive(Clone, Copy, Debug)]
-pub struct Setup {
-    /// The core is built with the patch of its transport, so that each connection numbers its requests differently.
-    pub is_patched: bool,
-    /// The longest time that a message takes between a host and a server, unless there is a fault.
-    pub latency: Millis,
-}
-
 thread_local! {
     static WORLD: RefCell<Option<World>> = const { RefCell::new(None) };
 }
@@ -70,8 +62,6 @@ fn with<T>(work: impl FnOnce(&mut World) -> T) -> T {
 
 /// Runs a function with all chance seeded. It gets a new thread, so that no run leaves anything to the next.
 pub fn on_virtual_time<T: Send>(seed: u64, work: impl AsyncFnOnce() -> T + Send) -> T {
-    // Take the place of the core's exit handler, which would close the clients of finished runs on a thread that has no world.
-    zkcoord_at_exit::at_exit(|| {});
     let run = move || {
         fastrand::seed(seed);
         let mut builder = Builder::new_current_thread();
@@ -89,13 +79,13 @@ pub fn on_virtual_time<T: Send>(seed: u64, work: impl AsyncFnOnce() -> T + Send)
 }
 
 /// Gives the current thread a world. Call it inside [`on_virtual_time`].
-pub fn begin(setup: Setup, ensemble: Ensemble, detail: Detail) {
+pub fn begin(latency: Millis, ensemble: Ensemble, detail: Detail) {
     let changed = Arc::new(Notify::new());
     tokio::spawn(drive(changed.clone()));
     let (hosts, network, history) = (Vec::new(), network::Network::default(), History::new(detail));
     WORLD.set(Some(World {
         start: Instant::now(),
-        setup,
+        latency,
         ensemble,
         hosts,
         network,
@@ -117,10 +107,6 @@ pub fn take_history() -> History {
 /// Returns the true time since the beginning of the run.
 pub fn now() -> Millis {
     with(|world| world.now())
-}
-
-pub fn setup() -> Setup {
-    with(|world| world.setup)
 }
 
 /// Lets a check look at the servers without affecting the run.

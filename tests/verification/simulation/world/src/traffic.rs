@@ -1,6 +1,6 @@
 //! Counts what clients and servers send each other, except pings and handshakes. Sizes follow `zookeeper.jute`.
 
-use zkcoord_ensemble::{Grant, Read, Request, Response, ToClient, ToServer};
+use zkcoord_memory_server::ensemble::{Grant, Read, Request, Response, ToClient, ToServer};
 
 use crate::client::PING;
 use crate::with;

@@ -1,6 +1,6 @@
 //! The cells of the grid: which faults meet which servers and clients.
 
-use zkcoord_ensemble::Millis;
+use zkcoord_memory_server::ensemble::Millis;
 
 use crate::faults::{self, Fault};
 

@@ -1,6 +1,6 @@
 //! The faults of the grid. Each strikes all clients at once.
 
-use zkcoord_ensemble::{self as ensemble, Millis};
+use zkcoord_memory_server::ensemble::{self, Millis};
 use zkcoord_world::network::{self, Direction};
 use zkcoord_world::{self as world, Host, disk, sleep};
 

@@ -9,9 +9,9 @@ use std::time::Duration;
 use futures_util::future::{join, try_join_all};
 use tokio::sync::watch;
 use zkcoord::{Client, ErrorCode, Guard, Sasl};
-use zkcoord_ensemble::{Config, Ensemble, Millis};
+use zkcoord_memory_server::ensemble::{Config, Ensemble, Millis};
 use zkcoord_world::balancer::{self, Policy};
-use zkcoord_world::{self as world, Detail, Host, Setup, connection_limit, network, sleep};
+use zkcoord_world::{self as world, Detail, Host, connection_limit, network, sleep};
 
 use crate::cells::Cell;
 use crate::faults::FOREVER;
@@ -43,7 +43,7 @@ pub fn run(cell: &Cell, round: u64) -> Figures {
     let seed = cell.seed(round);
     world::on_virtual_time(seed, async || {
         let ensemble = Ensemble::new(Config { servers: cell.servers, seed, ..Config::default() });
-        world::begin(Setup { is_patched: true, latency: 1 }, ensemble, Detail::Nothing);
+        world::begin(1, ensemble, Detail::Nothing);
         tokio::select! {
             figures = measure(cell) => figures,
             () = sleep(FOREVER / 2) => panic!("{} hangs in round {round}", cell.label()),
