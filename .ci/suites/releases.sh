@@ -48,6 +48,7 @@ check_examples() { side_by_side example "$copy"/examples/*.{c,cpp,rs,py,mjs}; }
 
 # The release's own tests extract the programs from its manual.
 check_manual() {
+    .ci/setup.sh check
     local in_copy=(env --chdir "$copy" --unset ZKCOORD_FULL CARGO_TARGET_DIR="$copy/target")
     count "$release: the manual's Rust, C and C++" "${in_copy[@]}" python tests/docs/run.py rust c cpp
     count_report "$copy/python.xml" "${in_copy[@]}" pytest --quiet --numprocesses 3 --junit-xml python.xml \
