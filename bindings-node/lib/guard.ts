@@ -313,7 +313,7 @@ export class Guard {
    * @internal
    */
   static noteAskedAgain(guard: Guard, owner: number, paths: string[]): void {
-    if (guard.#native.peekLost() && paths.some((path) => guard.#native.covers(path))) {
+    if (guard.#native.peekLost() && paths.length > 0) {
       addon.within([owner], () => guard.#native.isHeld)
     }
   }

@@ -130,12 +130,6 @@ impl Guard {
         matches!(self.0.peek_loss(), Ok(Some(_)))
     }
 
-    /// Core's `Guard::covers`.
-    #[napi(catch_unwind)]
-    pub fn covers(&self, path: String) -> bool {
-        self.0.covers(&path)
-    }
-
     /// Core's `Guard::relay_loss`, with the message of the error.
     #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
     pub fn on_lost(&self, env: &Env, listener: u32) -> napi::Result<Outcome<()>> {

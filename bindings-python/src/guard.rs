@@ -144,8 +144,8 @@ impl Guard {
         zkcoord::within(callers, || self.core.start_block(owner, entered_by)).or_raise(py)
     }
 
-    fn open_block(&self, owner: u64, entered_by: u64) {
-        self.core.open_block(owner, entered_by);
+    fn until_cancellation(&self) -> f64 {
+        self.core.until_cancellation().as_secs_f64()
     }
 
     fn loss_handler(&self, py: Python<'_>) -> PyResult<LossHandler> {

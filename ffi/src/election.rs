@@ -28,7 +28,7 @@ use crate::time::timed;
 ///
 /// The functions that return the leader return a zkcoord_queue that contains it alone, at index 0, or NULL if there is no
 /// candidate: zkcoord_queue_identity(leader, 0) names it.
-pub struct zkcoord_election(Election);
+pub struct zkcoord_election(Election, Owner);
 
 exported! {
     /// Creates an election at `path`, an absolute znode path below the client's chroot. Sends no request. Borrows both for
@@ -44,11 +44,12 @@ exported! {
         // SAFETY: borrowed for the call.
         let election = client.0.election(unsafe { text("path", path) }?);
         let mut election = labelled!(election, options).scheme(zkcoord_mutex_options::scheme(options)?);
-        if let Owner::Named(owner) = zkcoord_mutex_options::owner(options) {
+        let owner = zkcoord_mutex_options::owner(options);
+        if let Owner::Named(owner) = owner {
             election = election.owned_by(owner);
         }
         election.path()?;
-        handle(zkcoord_election(election))
+        handle(zkcoord_election(election, owner))
     }
 }
 
@@ -64,7 +65,10 @@ exported! {
         timeout_ms: i64,
         options: Option<&zkcoord_acquire_options>
     ) -> *mut zkcoord_guard {
-        let campaign = given("election", election)?.0.campaign();
+        let campaign = match given("election", election)? {
+            zkcoord_election(election, Owner::Named(_)) => election.campaign(),
+            zkcoord_election(election, caller) => election.campaign_as(caller.id()),
+        };
         timed(zkcoord_acquire_options::apply(options, campaign), timeout_ms)
     }
     /// `done` receives the new guard.

@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use crate::client::{Client, closing};
 use crate::counters::striped_counter::Adders;
-use crate::locks::current_owners;
+use crate::election::Election;
+use crate::locks::{Guard, current_owners};
 use crate::op::{AcquireOptions, Op, Outcome};
 use crate::runtime::Subscription;
 use crate::stats::{Estimate, WaitStats};
@@ -38,6 +39,16 @@ impl<T: Send + 'static> Op<T> {
     /// operation or pass it a callback. Event loops use it to avoid a detour through the runtime's thread.
     pub fn known_outcome(&mut self) -> Option<Outcome<T>> {
         self.outcome_now()
+    }
+}
+
+#[doc(hidden)]
+impl Election {
+    /// Like [`campaign`](Election::campaign), for the thread or task `caller`, as with [`Mutex::asked_by`](crate::Mutex::asked_by).
+    pub fn campaign_as(&self, caller: u64) -> Op<Guard> {
+        let mut election = self.clone();
+        election.mutex = election.mutex.asked_by(caller);
+        election.campaign()
     }
 }
 

@@ -3,12 +3,10 @@
 use std::time::Duration;
 
 use crate::error::Result;
-use crate::locks::semaphore::LEASES;
 use crate::locks::{Guard, LossHandler};
 use crate::once::OnceRun;
-use crate::path::{directory_of, split};
-use crate::session::{Loss, TrackedNode};
-use crate::work::running::Kind;
+use crate::session::Loss;
+use crate::work::running::{Kind, Running};
 
 #[doc(hidden)]
 impl Guard {
@@ -28,11 +26,6 @@ impl Guard {
     /// `CLOSED` if the client is being closed, and the function must not start; `FORKED`.
     pub fn start_function(&self, owner: u64, can_stop: bool) -> Result<()> {
         self.start(Kind::Locked, owner, can_stop)
-    }
-
-    /// Like [`start_block`](Guard::start_block), but closing the client neither waits for this block nor refuses it.
-    pub fn open_block(&self, owner: u64, entered_by: u64) {
-        self.attach_block(owner, entered_by);
     }
 
     /// Like [`is_held`](Guard::is_held), but never turns a lapse of the lease into a loss.
@@ -66,15 +59,16 @@ impl Guard {
         self.hold().map_or(Duration::ZERO, |hold| hold.held_node().grace())
     }
 
+    /// Returns how long the code under this lost guard may go on before a binding cancels it. Ask again while you wait, because the
+    /// time drops to zero if a real loss follows a planned stop.
+    pub fn until_cancellation(&self) -> Duration {
+        let (Ok(context), Ok(hold)) = (self.context(), self.hold()) else { return Duration::ZERO };
+        context.shared::<Running>().until_cancellation(hold.held_node())
+    }
+
     /// Returns whether the guard is lost only because of a planned stop, so that a cleanup may finish.
     pub fn is_handing_over(&self) -> bool {
         self.hold().is_ok_and(|hold| hold.held_node().is_loss_planned())
-    }
-
-    /// Returns whether a node of this guard belongs to the lock or semaphore at `path`, even after a loss.
-    pub fn covers(&self, path: &str) -> bool {
-        let mut directories = self.holds().iter().map(|hold| directory_of(hold.held_node().node()));
-        directories.any(|directory| directory == path || split(directory) == (path, LEASES))
     }
 }
 

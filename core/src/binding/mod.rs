@@ -10,7 +10,8 @@
 //!
 //! 1. **Acquire.** Pass the id of the calling task or thread to `owned_by` for a reentrant or read/write lock, and to `asked_by`
 //!    for other mutexes. If the caller gives up, drop or cancel the `Op`, and release any guard that you have taken from it.
-//!    Re-entering a plain mutex with `asked_by` waits for itself. Only a hold that has an owner gives `WOULD_DEADLOCK`.
+//!    Re-entering a plain mutex with `asked_by` waits for itself, unless it was lost in a lapse: a bare guard then yields, and a
+//!    block gives `WOULD_DEADLOCK` (`locks/held/retention.rs`).
 //! 2. **Start.** If the program had the guard before the block, `check` it first. Make a new id for the block, and call
 //!    `within(enclosing, || guard.start_block(id, entered_by))` once, on the thread that runs it. `enclosing` has the ids of the
 //!    blocks and functions around it, and `entered_by` is its task or thread. If that fails, release the guard and raise the error
@@ -19,30 +20,23 @@
 //!    JavaScript's `await using`, skips this step, and a close then does not wait for it.
 //! 3. **Run.** Keep the guard alive, and keep the id in a context that child tasks inherit. `within` lasts only for its closure, so
 //!    wrap each call that needs it. For an `Op`, wrap the call that creates it.
-//! 4. **Check.** Make the program's checks (`check`, `is_held`, `loss`, `lease_remaining`) and guarded writes `within` the ids of the
-//!    current task and of the blocks that it has entered itself. Leave out inherited blocks, because a child task may be a health
-//!    check. A check during a lapse loses the lock, and the core retains the node for a block that has not seen that. So for your own
-//!    purposes, such as printing a guard, prefer `peek_held` and `peek_loss`.
-//! 5. **Listen.** Make these calls `within` the ids of step 4.
-//!    Call `on_lost` or `lost` only if the program asks, because a listener turns every lapse into a loss. `relay_loss`
-//!    reports a loss without that effect. Callbacks run on the core's threads, and must not make waiting calls. If you pass the loss to
-//!    an event loop, take a `loss_handler` when the program begins to listen, and drop it once its callback has returned or the guard
-//!    is released. The core keeps the lost node until then, for `grace` at most. It never interrupts a block. If you cancel one, let
-//!    its cleanup finish while `is_handing_over`, but no longer than `grace`, and raise the loss even if the block returns.
-//! 6. **End.** However the block ends, even by a signal, remove its id from the context and start `release`, which ends it in the core.
-//!    Wait 2 s at most and ignore a `TIMEOUT`, since the release goes on in the background. Ignore `FORKED` too, and let no error of the
-//!    release hide the block's own. A release does not report a loss.
+//! 4. **Check.** A failed check (`check`, `is_held`, `loss`, `lease_remaining`) tells the program of the loss, and turns a lapse into
+//!    one. So for your own purposes, such as printing a guard, use `peek_held` and `peek_loss`.
+//! 5. **Listen.** Call `on_lost` or `lost` only if the program asks, for the same reason. `relay_loss` reports a loss without these
+//!    effects. Callbacks run on the core's threads, and must not make waiting calls. If you pass the loss to an event loop, take a
+//!    `loss_handler` when the program begins to listen, and drop it once its callback has returned or the guard is released.
+//!    The core never interrupts a block. If you cancel one, wait for `until_cancellation`, let its cleanup finish while
+//!    `is_handing_over`, but no longer than `grace`, and raise the loss even if the block returns.
+//! 6. **End.** However the block ends, even by a signal, remove its id from the context and start `release`. The lock's node stays
+//!    until then. Wait 2 s at most and ignore a `TIMEOUT`, since the release goes on in the background. Ignore `FORKED` too. Raise
+//!    `LOCK_LOST`, but let no error of the release hide the block's own.
+//!
+//! Garbage collection must not release a guard that the program has received, because its code may still be running.
 //!
 //! | in step 2, call | for | a close from elsewhere | a close from inside |
 //! | --- | --- | --- | --- |
 //! | `start_block` | a block, or a callback that stands for one | reports a loss, and waits for the grace period at most | by `entered_by`: releases the lock at once |
 //! | `start_function` | a decorated function, which gets no guard | the same, but reports the loss only if it `can_stop` | returns; the session ends with the function |
-//! | `open_block` | a block of another library's API | does not wait | does not wait |
-//!
-//! A language without task ids, such as JavaScript, passes a new id as `entered_by`. In step 4 it includes inherited blocks, except
-//! in the callbacks of timers and sockets. The core then cannot tell that a block is about
-//! to wait for its own lost lock. So before an acquire waits, look for an enclosing guard that has a `peek_loss` and `covers` one of
-//! the paths, and `check` it `within` the id of its block.
 //!
 //! # Loops and jobs
 //! For a leader, a shard or a served job, `RunLoop::next` is step 1, `Work::start` step 2, and `Work::complete` step 6. Create the loop
@@ -65,8 +59,8 @@
 //! error in another thread would abort the exit, pass each error's code to [`hold_back_at_exit`] before you raise it.
 //!
 //! # The items
-//! All hidden methods are in this folder, and the core calls none of them. Three items stay at their released paths: `ranges` and
-//! `defaults` describe arguments, and `callback::ThreadHooks` wraps the core's threads if it is installed before the first one starts.
+//! All hidden methods are in this folder, and the core calls none of them. Elsewhere, `ranges` and `defaults` describe arguments, and
+//! `callback::ThreadHooks` wraps the core's threads if it is installed before the first one starts.
 
 mod calls;
 mod command_line;

@@ -71,7 +71,7 @@ impl WeakClient {
         self.parts.get().ok()?.context.upgrade()
     }
 
-    fn supervisor(&self) -> Option<Arc<Supervisor>> {
+    pub(super) fn supervisor(&self) -> Option<Arc<Supervisor>> {
         self.parts.get().ok()?.supervisor.upgrade()
     }
 
@@ -129,7 +129,8 @@ pub(crate) fn closing(
     deadline: Deadline,
 ) -> BoxFuture<'static, Result<()>> {
     let running = context.shared::<Running>();
-    running.begin_drain(&context, |code| matches!(code.kind, Kind::Block(by) if callers.contains(&by)));
+    running.end_blocks_with_close(callers);
+    running.begin_drain(&context, |code| code.is_block_of(callers));
     let finish = finish_close(context.clone(), deadline);
     if !running.includes_function(callers) {
         return Box::pin(finish);

@@ -4,7 +4,8 @@
 //! 2. When the process exits, no further callback starts, because the objects that it uses may already be destroyed.
 //! 3. Running functions get their grace period (`work/running.rs`), except those of the exiting thread, which will never continue,
 //!    and those that have lost their lock, which must not.
-//! 4. All clients are closed at the same time, including dropped ones whose close is still under way.
+//! 4. All clients are closed at the same time, including dropped ones whose close is still under way. So are the sessions that
+//!    have outlasted their clients for running code.
 //! 5. The process waits at most half a second for the clients to close. The flush of striped counters gets at most half of that
 //!    time, so that the locks can still be released.
 //! 6. Other threads keep running meanwhile. Their calls block rather than fail because of the close, since an exception would
@@ -96,6 +97,7 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
     {
         let _bounded = draining.wait_anywhere(grace + EXIT_TIMEOUT);
     }
+    clients.iter().filter_map(WeakClient::supervisor).for_each(|supervisor| supervisor.note_exit());
     let half = EXIT_TIMEOUT / 2;
     // Try twice, with half of the time each. If the first close times out, for example in its flush, it still begins to end the
     // session, and the second close waits for that.

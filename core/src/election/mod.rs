@@ -20,7 +20,7 @@ use crate::locks::held::HoldState;
 use crate::locks::held::hold::Hold;
 use crate::locks::queue::inspect::Contender;
 use crate::locks::queue::only_holder;
-use crate::locks::{Guard, Mutex, Scheme, current_owners};
+use crate::locks::{Guard, Mutex, Scheme};
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
 use crate::runtime::{ProcessBound, Subscription};
@@ -53,7 +53,7 @@ pub use watch::LeaderWatch;
 pub struct Election {
     context: SharedContext,
     path: Result<ZnodePath>,
-    mutex: Mutex,
+    pub(crate) mutex: Mutex,
     /// The hold on the election's mutex from the most recent successful campaign of this handle or its clones.
     leader_hold: Arc<ProcessBound<Lock<Weak<Hold>>>>,
     loops: Arc<ProcessBound<Loops>>,
@@ -192,9 +192,9 @@ impl Election {
         let node = hold.held_node();
         // After a raised loss, the program depends on a guard that stays lost.
         let leads = node.is_certain()
-            || (!hold.has_ended() && !node.is_loss_raised() && node.is_certainly_retained(&current_owners()));
+            || (!hold.has_ended() && !node.is_loss_raised() && node.is_certainly_retained());
         if !leads {
-            hold.note_failed_check(&current_owners());
+            hold.note_failed_check();
         }
         leads
     }
@@ -219,8 +219,7 @@ impl Election {
     pub fn resign(&self) -> bool {
         // Resign even if the lease has just ended, because a response in flight may still renew it.
         let leading = self.current_hold().map(|hold| (hold.held_node().is_current(), hold));
-        let was_retained =
-            leading.as_ref().is_some_and(|(_, hold)| hold.held_node().is_certainly_retained(&[]));
+        let was_retained = leading.as_ref().is_some_and(|(_, hold)| hold.held_node().is_certainly_retained());
         if let Ok(loops) = self.loops.get() {
             loops.end_current();
         }

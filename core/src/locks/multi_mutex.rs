@@ -300,7 +300,9 @@ struct MultiLockAttempt {
 impl Attempt for MultiLockAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
         if !self.retry.is_never() {
-            self.paths.iter().for_each(|path| owner::give_up_abandoned(&self.context, path, self.requester));
+            self.paths
+                .iter()
+                .try_for_each(|path| owner::give_up_abandoned(&self.context, path, self.requester))?;
         }
         // Check all paths before queueing, so that a `WOULD_DEADLOCK` is not delayed by a wait for another lock.
         self.paths

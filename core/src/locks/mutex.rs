@@ -436,8 +436,8 @@ impl Mutex {
                 return Ok(spawned(&runtime, acquiring));
             }
             let mut wait = call.start();
-            owner::give_up_abandoned(&context, &path, mutex.requester);
-            owner::check(&context, &path, mutex.role, mutex.requester)
+            owner::give_up_abandoned(&context, &path, mutex.requester)
+                .and_then(|()| owner::check(&context, &path, mutex.role, mutex.requester))
                 .inspect_err(|_| _ = wait.end(Acquire::Error))?;
             let (waiter, answer) = Waiter::new(mutex.requester, handoff, options, wait);
             local_queue.get()?.join(&context, waiter, deadline);

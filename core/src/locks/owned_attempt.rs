@@ -6,8 +6,8 @@
 //! 3. If it holds the write lock and asks for the read lock, the write lock is downgraded at its position in the queue
 //!    (`owner/downgrade.rs`).
 //! 4. If it holds the lock in another role, the attempt fails with `WOULD_DEADLOCK`.
-//! 5. If it has lost the lock and the loss was not reported yet, it is reported now. The lost node may still exist, and is deleted
-//!    when the handlers of the loss have returned (`session/orphans/lost_nodes.rs`).
+//! 5. If it has lost the lock in a lapse, a mutex with a bare guard yields. Any other node stays for its code, and the attempt fails
+//!    (`held/retention.rs`).
 //! 6. Otherwise it queues like any other contender (`queue/`), and the new hold is recorded.
 
 use std::sync::Arc;
@@ -126,7 +126,7 @@ impl OwnedLockAttempt {
                 Route::Downgrade(write) => Box::pin(self.downgrade().acquire(&write)).await?,
                 Route::Queue => {
                     // Give up the owner's lost nodes first, or the new node would wait behind them (step 5).
-                    entry.forfeit_lost();
+                    entry.yield_lost(&self.path, self.role)?;
                     break self.attempt.acquire().await?;
                 }
             };
@@ -150,8 +150,8 @@ impl OwnedLockAttempt {
 
 impl Attempt for OwnedLockAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
-        if self.role == Role::Mutex && !self.retry.is_never() {
-            owner::give_up_abandoned(&self.context, &self.path, self.requester);
+        if matches!(self.role, Role::Mutex | Role::Election) && !self.retry.is_never() {
+            owner::give_up_abandoned(&self.context, &self.path, self.requester)?;
         }
         if self.role == Role::Mutex || matches!(self.requester, Requester::Asking(_)) {
             owner::check(&self.context, &self.path, self.role, self.requester)?;
@@ -166,7 +166,7 @@ impl Attempt for OwnedLockAttempt {
             // Box this rare path to keep the future small, because thousands of attempts may wait.
             Requester::Owning(owner) => Box::pin(self.acquire_for(owner)).await,
             Requester::Asking(_) | Requester::Unknown => Ok(self.attempt.acquire().await?.inspect(|guard| {
-                if self.role == Role::Mutex {
+                if matches!(self.role, Role::Mutex | Role::Election) {
                     owner::record_mutex(&self.context, &self.path, self.requester, guard.holds());
                 }
             })),

@@ -5,7 +5,6 @@ use std::time::Duration;
 use super::Once;
 use crate::error::{Error, Result};
 use crate::locks::{Guard, unique_owner};
-use crate::work::RELEASE_TIMEOUT;
 use crate::work::future::RunningFunction;
 
 impl Once {
@@ -41,7 +40,7 @@ impl Once {
             None => None,
         };
         if let Some(Err(_)) = result {
-            let _logged = run.guard().release().timeout(RELEASE_TIMEOUT).await;
+            let _logged = run.guard().release_after_function().await;
         } else {
             // `result` is `None` only if the lock was lost. In that case `succeed` fails with `LOCK_LOST`.
             run.succeed().await?;

@@ -60,11 +60,12 @@ impl Session {
     /// Call this before `requester` waits in the lock queue at `directory`. It notifies this client's nodes in that queue that
     /// were held during a lapse.
     pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, requester: Option<u64>) {
+        self.lapsed_in(directory).into_iter().for_each(|tracked| tracked.note_own_waiter(requester));
+    }
+
+    /// Returns this client's nodes in `directory` that were held during a lapse.
+    pub(crate) fn lapsed_in(&self, directory: &ZnodePath) -> Vec<Arc<dyn TrackedNode>> {
         let record = self.lapses.0.lock();
-        let nodes: Vec<_> = children_in(&record.nodes, directory.as_str())
-            .filter_map(|(_, tracked)| tracked.upgrade())
-            .collect();
-        drop(record);
-        nodes.into_iter().for_each(|tracked| tracked.note_own_waiter(requester));
+        children_in(&record.nodes, directory.as_str()).filter_map(|(_, tracked)| tracked.upgrade()).collect()
     }
 }

@@ -20,6 +20,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -60,9 +61,14 @@ pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     /// Returns whether the node is held: neither released nor lost.
     fn is_current(&self) -> bool;
 
-    /// Returns whether the lock is lost but its node is being kept, because the code that runs under the guard has not noticed
-    /// the loss yet.
-    fn is_retained(&self) -> bool;
+    /// Returns whether the lock is lost, but its node must stay for the code that runs under it.
+    fn is_kept(&self) -> bool;
+
+    /// Returns whether code runs under the node that must keep it, even if the client is closed.
+    fn outlasts_close(&self) -> bool;
+
+    /// Waits until a node that [outlasts the close](TrackedNode::outlasts_close) may be deleted.
+    fn unused(self: Arc<Self>) -> BoxFuture<'static, ()>;
 
     /// Notes that the node is being watched. Returns `false` if it was already.
     fn begin_watch(&self) -> bool;
@@ -81,6 +87,10 @@ pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
 
     /// Tells a node that was held during a lapse that `requester`, a thread or task of the same client, is about to wait for it.
     fn note_own_waiter(self: Arc<Self>, requester: Option<u64>);
+
+    /// Tells a node that was held during a lapse that `requester` asks for its mutex. Returns `false` if that thread or task has
+    /// lost this node, and still runs a block under it.
+    fn yield_to(self: Arc<Self>, requester: u64) -> bool;
 
     /// Notes that another client asks for the lock.
     fn request_revoke(&self);
@@ -168,7 +178,7 @@ impl LeaseKeeper {
     }
 
     /// Returns all held nodes.
-    fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
+    pub(super) fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
         let held = self.held.lock();
         in_grant_order(held.leased.values().chain(held.provisional.values()).cloned())
     }
@@ -381,7 +391,7 @@ pub(crate) async fn watch_held_node(tracked: Arc<dyn TrackedNode>, mut watch: Op
         let event = match &mut watch {
             // Keep waiting after a release too. The delete fires the watch, whereas removing the watch would cost a request.
             Some(watch) => watch.wait().await,
-            None if !tracked.is_current() && !tracked.is_retained() => return,
+            None if !tracked.is_current() && !tracked.is_kept() => return,
             None => match Box::pin(set_watch(&*tracked)).await {
                 Some(Ok(set)) => {
                     watch = Some(set);

@@ -27,11 +27,15 @@ impl LostNodes {
         self.nodes.lock().remove(node);
     }
 
-    /// Returns the lost nodes in `directory` that may be deleted: they are not retained, and their loss handlers have returned.
+    pub(super) fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
+        self.nodes.lock().values().cloned().collect()
+    }
+
+    /// Returns the lost nodes in `directory` that may be deleted: no code needs them, and their loss handlers have returned.
     pub(super) fn deletable_in(&self, directory: &ZnodePath) -> Vec<Arc<str>> {
         let lost = self.nodes.lock();
         children_in(&lost, directory.as_str())
-            .filter(|(_, lost)| !lost.is_retained() && lost.loss_handlers().are_done())
+            .filter(|(_, lost)| !lost.is_kept() && lost.loss_handlers().are_done())
             .map(|(node, _)| node.clone())
             .collect()
     }

@@ -126,7 +126,7 @@ impl Call {
 
     fn release(&self, active: Option<watch::Receiver<()>>) {
         let guard = Guard::new(self.context.clone(), self.hold.clone());
-        guard.release().timeout(RELEASE_TIMEOUT).on_done(move |_logged| drop(active));
+        guard.release_after_function().on_done(move |_logged| drop(active));
     }
 
     fn end_turn(&mut self, outcome: &WorkOutcome) {
@@ -202,7 +202,7 @@ impl Work {
                 if !call.should_stop() && call.context.shared::<Running>().check_open().is_ok() =>
             {
                 call.turn.iter().for_each(|turn| turn.accept());
-                call.hold.attach(Box::new(call.hold.held_node().open_block(owner, &[])));
+                call.hold.attach(Box::new(call.hold.held_node().open_block(&[])));
                 call.started = Some((registration, active));
                 *slot.lock() = Some(call);
                 true

@@ -40,6 +40,7 @@ impl Drop for LentGuard {
         if self.has_returned || self.hold.has_ended() || self.context.runtime().process().check().is_err() {
             return;
         }
+        self.hold.attach(Box::new(self.hold.held_node().open_block(&[])));
         self.hold.held_node().resign();
         let mut orphan = Function::new(Kind::Work, &self.hold, unique_owner(), true);
         orphan.thread = None;

@@ -1,8 +1,12 @@
-//! Registers the user code that a binding runs under a plain lock, so that closing the client waits for it.
+//! Registers the user code that a binding runs under a plain lock, so that closing the client waits for it, and
+//! releases the locks of functions.
 
+use super::call::RELEASE_TIMEOUT;
 use super::running::{Function, Kind};
-use crate::error::Result;
+use crate::error::{ErrorCode, Result};
+use crate::locks::held::unseen_loss;
 use crate::locks::{Guard, unique_owner};
+use crate::op::Op;
 
 impl Guard {
     /// Registers a guard that is granted while the client is closing, so that the close waits for its release. Runs before the
@@ -15,10 +19,20 @@ impl Guard {
         Ok(())
     }
 
+    /// Releases the lock of a function that has ended. Its own outcome goes to the caller, so a loss is only printed.
+    pub(crate) fn release_after_function(&self) -> Op<()> {
+        let node = self.node().to_owned();
+        self.release().timeout(RELEASE_TIMEOUT).observed(move |outcome, _| {
+            if outcome.as_ref().is_err_and(|error| error.code() == ErrorCode::LockLost) {
+                unseen_loss::warn(&node);
+            }
+        })
+    }
+
     pub(crate) fn start(&self, kind: Kind, owner: u64, can_stop: bool) -> Result<()> {
         let hold = self.hold()?;
         hold.attach(Box::new(Function::new(kind, hold, owner, can_stop).register(self.context()?)?));
-        self.attach_block(owner, if let Kind::Block(entered_by) = kind { entered_by } else { owner });
+        self.attach_block(if let Kind::Block(entered_by) = kind { entered_by } else { owner });
         Ok(())
     }
 }

@@ -34,8 +34,8 @@ mod run_loop;
 pub(crate) mod running;
 mod verdict;
 
+pub(crate) use call::JobTurn;
 pub use call::Work;
-pub(crate) use call::{JobTurn, RELEASE_TIMEOUT};
 pub use run_loop::RunLoop;
 pub(crate) use run_loop::{Dispatcher, Loops};
 pub(crate) use verdict::{Backoff, Recipe};

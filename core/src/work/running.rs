@@ -12,14 +12,14 @@
 //!    two thirds, unless it is nested in running work. A job may depend on any such code. So once that code has seen its loss, no
 //!    running job is recorded as a success, and only nested code may still start under a plain lock.
 //! 3. The drain ends when no code runs, or with the grace period. It does not wait for code that has overrun the grace period of an
-//!    earlier loss.
+//!    earlier loss. Code that is still running keeps its node (`locks/held/retention.rs`).
 //! 4. A loop or a job that step 1 has ended fails with `CLOSED` only after the close, because that error may well end the process. One
 //!    that is nested in running code fails at once, since the drain waits for it.
 
 use std::collections::BTreeMap;
 use std::future::pending;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -36,6 +36,7 @@ use crate::locks::{Guard, current_owners, thread_owner, unique_owner};
 use crate::runtime::callback;
 use crate::session::TrackedNode;
 use crate::util::stderr;
+use crate::util::time::Instant;
 
 /// How long `CLOSED` errors are delayed when the client is closed because the process is exiting (step 4). The process is
 /// normally gone by then, unless it waits for the thread that gets the error.
@@ -50,6 +51,7 @@ type Entries = BTreeMap<u64, Option<Function>>;
 pub(crate) struct Running {
     entries: watch::Sender<Entries>,
     is_draining: watch::Sender<bool>,
+    drain_began: OnceLock<Instant>,
     is_exiting: AtomicBool,
     /// The plain locks whose code was told to stop in step 2. `None` until two thirds of the grace period have passed.
     interrupted: Mutex<Option<Vec<Arc<HeldNode>>>>,
@@ -148,6 +150,11 @@ impl Function {
         !node.is_certain() && !node.is_resigning() && node.state() != HoldState::Released
     }
 
+    /// Returns whether this is a block that one of these threads or tasks has entered.
+    pub(crate) fn is_block_of(&self, callers: &[u64]) -> bool {
+        matches!(self.kind, Kind::Block(by) if callers.contains(&by))
+    }
+
     fn is_under_plain_lock(&self) -> bool {
         self.kind != Kind::Work
     }
@@ -179,14 +186,10 @@ impl Function {
     }
 
     fn report_overrun(&self) {
-        let message = match self.node().is_current() && !self.node().is_certain() {
-            // A retained node has its own warning, which covers plain blocks too.
-            _ if self.node().is_retained() => return,
-            true => {
-                "a function is still running after its lease ended; it keeps its lock only if the session has survived"
-            }
-            false => "a function is still running after its grace period, so its lock no longer protects it",
-        };
+        if self.node().outlasts_close() && !self.node().session().is_gone() {
+            return self.node().warn_of_retention();
+        }
+        let message = "a function is still running after its grace period, so its lock no longer protects it";
         let node = self.node().node().clone();
         tracing::warn!(node = &*node, "{message}");
         callback::dispatch(move || stderr::print(&node, message));
@@ -236,6 +239,11 @@ impl ClosedDelay {
     }
 }
 
+/// Returns the part of the grace period in which code is not interrupted.
+fn time_to_finish(grace: Duration) -> Duration {
+    grace * 2 / 3
+}
+
 impl Running {
     /// Fails with `CLOSED` if the client has begun to close.
     pub(crate) fn check_open(&self) -> Result<()> {
@@ -259,6 +267,15 @@ impl Running {
         self.interrupted.lock().iter().flatten().any(|lock| lock.is_loss_seen())
     }
 
+    /// Returns how long the code under `node` may go on before it is cancelled, in a language that can do that. A planned stop
+    /// leaves it two thirds of the grace period to finish its step, and the rest to clean up. A real loss leaves it no time.
+    pub(crate) fn until_cancellation(&self, node: &HeldNode) -> Duration {
+        let Some(resigned) = node.resigning_since() else { return Duration::ZERO };
+        // A close tells some code only later (step 2), and must not delay it twice.
+        let began = self.drain_began.get().map_or(resigned, |drain_began| resigned.min(*drain_began));
+        time_to_finish(node.grace()).saturating_sub(began.elapsed())
+    }
+
     /// Waits until the drain begins.
     pub(super) async fn draining(&self) {
         drop(self.is_draining.subscribe().wait_for(|is_draining| *is_draining).await);
@@ -269,9 +286,20 @@ impl Running {
         self.is_exiting.store(true, Ordering::Release);
     }
 
+    /// Lets the close end the locks of the blocks that `callers` have entered, as they have asked.
+    pub(crate) fn end_blocks_with_close(&self, callers: &[u64]) {
+        let entries = self.entries.borrow();
+        entries
+            .values()
+            .flatten()
+            .filter(|it| it.is_block_of(callers))
+            .for_each(|it| it.node().end_with_close());
+    }
+
     /// Starts the drain (step 1). The close will not wait for code that matches `is_exempt`. Returns whether anything is left to
     /// wait for.
     pub(crate) fn begin_drain(&self, context: &Context, is_exempt: impl Fn(&Function) -> bool) -> bool {
+        self.drain_began.get_or_init(Instant::now);
         let is_first = !self.is_draining.send_replace(true);
         context.shared::<Admission>().require(Guard::start_bare);
         self.entries.send_modify(|entries| {
@@ -326,7 +354,7 @@ impl Running {
             self.entries.borrow().iter().find_map(|(key, it)| it.as_ref().is_some_and(is_it).then_some(*key));
         if key.is_some() && self.is_work_interrupted() {
             cut_short(node);
-            node.note_loss_seen(&[]);
+            node.note_loss_seen();
         }
         drop(key.map(|key| self.remove(key)));
     }
@@ -372,7 +400,7 @@ impl Running {
     /// Waits up to `grace` for the running code to end, and tells the remaining code to stop after two thirds of that time (steps
     /// 2 and 3).
     pub(crate) async fn drain(&self, grace: Duration) {
-        if self.is_idle_within(grace * 2 / 3).await {
+        if self.is_idle_within(time_to_finish(grace)).await {
             return;
         }
         self.interrupted.lock().get_or_insert_default();

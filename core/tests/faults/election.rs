@@ -85,7 +85,7 @@ fn a_leader_does_not_lead_again_once_a_check_or_a_write_has_failed() {
         let election = client.election(path);
         let guard = granted(&mut election.campaign());
         // The code below is outside of this block, as a thread of a pool is.
-        guard.open_block(unique_owner(), unique_owner());
+        guard.start_block(unique_owner(), unique_owner()).unwrap();
         (election, guard)
     });
     let write = |guard: &Guard| guard.create("/progress", "").timeout(TIMEOUT);

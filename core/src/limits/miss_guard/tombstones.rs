@@ -168,7 +168,7 @@ impl Tombstones {
 
     async fn delete(&self, session: &Session, tombstone: Tombstone) {
         match session.delete(tombstone.path.as_str().into()).await {
-            Ok(()) => self.idle_keys.note(tombstone.key),
+            Ok(_) => self.idle_keys.note(tombstone.key),
             Err(fault) => {
                 tracing::warn!(node = tombstone.path, ?fault, "could not delete the tombstone of a key");
             }

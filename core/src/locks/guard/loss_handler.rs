@@ -6,7 +6,7 @@ use super::Guard;
 use crate::error::Result;
 use crate::locks::held::hold::{Hold, Listener};
 use crate::locks::held::{HeldNode, HoldState};
-use crate::locks::scope::{current_owners, thread_owner};
+use crate::locks::scope::thread_owner;
 use crate::runtime::ProcessBound;
 use crate::session::{Loss, TrackedNode};
 use crate::util::debug::debug_fields;
@@ -63,17 +63,17 @@ impl Guard {
         self.register_once(&OnceCallback::new(handler.around(callback)), Hold::on_lost)
     }
 
-    /// Records that a block, such as Python's `with`, runs under the lock until the guard is released. Closing the client does
-    /// not wait for this block. `entered_by` is the id of the thread or task that runs it.
-    pub(crate) fn attach_block(&self, owner: u64, entered_by: u64) {
+    /// Records that a block, such as Python's `with`, runs under the lock until the guard is released. `entered_by`
+    /// is the id of the thread or task that runs it.
+    pub(crate) fn attach_block(&self, entered_by: u64) {
         for hold in self.holds() {
-            hold.attach(Box::new(hold.held_node().open_block(owner, &[entered_by, thread_owner()])));
+            hold.attach(Box::new(hold.held_node().open_block(&[entered_by, thread_owner()])));
         }
     }
 
     /// Makes the loss final, because the calling code has found that the lock is not certainly held.
     pub(super) fn note_failed_check(&self) {
-        note_failed_check(self.holds(), &current_owners());
+        note_failed_check(self.holds());
     }
 
     pub(crate) fn new_loss_handler(&self, is_listener: bool) -> Result<LossHandler> {
@@ -85,11 +85,11 @@ impl Guard {
     }
 }
 
-/// Makes the loss of these holds final, because code with these owner ids has found that the lock is not certainly held.
-pub(super) fn note_failed_check(holds: &[Arc<Hold>], owners: &[u64]) {
+/// Makes the loss of these holds final, because the program has found that the lock is not certainly held.
+pub(super) fn note_failed_check(holds: &[Arc<Hold>]) {
     // Declare nothing lost if any hold is released. Another thread may be releasing the guard, one hold after another.
     if holds.iter().all(|hold| hold.state() != HoldState::Released) {
-        holds.iter().for_each(|hold| hold.note_failed_check(owners));
+        holds.iter().for_each(|hold| hold.note_failed_check());
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::oneshot;
@@ -9,24 +10,33 @@ use tokio::time::timeout;
 
 use super::{Guard, GuardState};
 use crate::context::Context;
-use crate::error::Error;
+use crate::error::{Error, Result};
 use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
+use crate::locks::held::unseen_loss::UnseenLoss;
 use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Answer, Op, answered};
 use crate::runtime::ProcessBound;
 use crate::session::TrackedNode;
 use crate::util::few::Few;
 
+/// How long a release waits to learn whether its session has expired. A process that was paused learns that at once.
+const MAX_DOUBT_WAIT: Duration = Duration::from_secs(1);
+
 impl Guard {
     /// Releases the lock and waits until the server has confirmed it. May be called again. Returns at once while another guard
     /// still shares the lock, or if the lock is [handed over](crate::Mutex::handoff) or [stays](crate::Mutex::linger) with this
-    /// client. Returns at once after a loss that the program has seen, because that node is deleted without a release.
-    /// Likewise, it stops waiting when the lease ends.
+    /// client. It stops waiting when the lease ends.
+    ///
+    /// Release a lost guard too, or drop it: after an outage that the session has survived, its lock stays until then.
     ///
     /// # Errors
     /// `TIMEOUT` if the server has not confirmed the release within the operation's timeout (with a timeout of 0: within a
-    /// quarter of a second); the release goes on in the background. `FORKED` in a child of fork(). Never `LOCK_LOST`.
+    /// quarter of a second); the release goes on in the background. `FORKED` in a child of fork().
+    ///
+    /// `LOCK_LOST` if another client can have had the lock, and no check or listener has reported that: the session has expired, the
+    /// node was deleted, or `max_hold` has passed. The guard is released all the same. If the session may have expired, the call
+    /// asks the servers for a second, and succeeds without a response.
     ///
     /// # Cancel safety
     /// The lock is released even if the operation is dropped after its start.
@@ -46,8 +56,13 @@ impl Guard {
             // Keep the client alive while the caller waits, even if the guard is dropped meanwhile.
             let client = ProcessBound::new(state.context.clone());
             let releasing = Op::starting(&state.context.runtime().clone(), move |deadline| {
-                let unused = holds.iter().filter_map(|hold| end_hold(&context, hold)).collect();
-                let Some(deletion) = delete(&context, unused) else { return Ok(answered(Ok(()))) };
+                let doubt_wait =
+                    deadline.remaining().map_or(MAX_DOUBT_WAIT, |left| MAX_DOUBT_WAIT.min(left / 2));
+                let deletion = match end_holds(&context, &holds, true, doubt_wait) {
+                    Ok(Some(deletion)) => deletion,
+                    Ok(None) => return Ok(answered(Ok(()))),
+                    Err(loss) => return Ok(answered(Err(loss.error()))),
+                };
                 Ok(deadline.with_timeout_if_once(ZERO_TIMEOUT_WAIT).race(
                     context.runtime(),
                     deletion,
@@ -65,9 +80,69 @@ impl Guard {
 impl Drop for GuardState {
     fn drop(&mut self) {
         // Skip the holds that `release` has already ended, because its task deletes their nodes.
-        let holds = self.holds.iter().filter(|hold| !hold.has_ended());
-        let _background =
-            delete(&self.context, holds.filter_map(|hold| end_hold(&self.context, hold)).collect());
+        self.holds.retain(|hold| !hold.has_ended());
+        if let Err(loss) = end_holds(&self.context, &self.holds, false, Duration::ZERO) {
+            loss.warn();
+        }
+    }
+}
+
+/// Ends the holds of a guard, and begins to delete their nodes. Returns the outcome of that, unless there is nothing to wait for.
+/// Fails with a loss that is certain already (`held/unseen_loss.rs`).
+fn end_holds(
+    context: &Arc<Context>,
+    holds: &[Arc<Hold>],
+    is_explicit: bool,
+    doubt_wait: Duration,
+) -> std::result::Result<Option<Answer<()>>, UnseenLoss> {
+    let used = holds.iter().filter(|hold| !hold.has_ended()).map(|hold| hold.held_node());
+    let mut unaware: Few<_> = used.filter(|node| node.is_unaware()).cloned().collect();
+    // A loss of one companion is that of the whole guard, so the program has been told of all or none.
+    if unaware.len() < holds.len() {
+        unaware.clear();
+    }
+    // Look before the holds end, because a node that is handed over belongs to its next guard.
+    let certain = unaware.iter().find_map(HeldNode::certain_loss);
+    let unused = holds.iter().filter_map(|hold| end_hold(context, hold)).collect();
+    // A drop leaves the report to the guards that share the node, which may still check it.
+    if !is_explicit && unaware.first().is_some_and(|node| node.has_guards()) {
+        return Ok(delete(context, unused));
+    }
+    if let Some(loss) = certain {
+        let _background = delete(context, unused);
+        return Err(loss);
+    }
+    match unaware.first() {
+        Some(node) if node.session().may_have_expired() => {
+            let _background = delete(context, unused);
+            Ok(Some(ask_servers(context, node.clone(), doubt_wait)))
+        }
+        _ => Ok(delete_and_report(context, unused, !unaware.is_empty())),
+    }
+}
+
+/// Answers with `LOCK_LOST` if the servers say within `wait` that the session of `node` has expired.
+fn ask_servers(context: &Context, node: Arc<HeldNode>, wait: Duration) -> Answer<()> {
+    let (sender, answer) = oneshot::channel();
+    context.spawn(async move {
+        let mut asking =
+            pin!(async { node.session().confirm().await.err().and_then(|_| node.certain_loss()) });
+        match timeout(wait, &mut asking).await {
+            Ok(loss) => report(sender, Ok(loss)),
+            Err(_) => {
+                drop(sender.send(Ok(())));
+                asking.await.iter().for_each(UnseenLoss::warn);
+            }
+        }
+    });
+    answer.into()
+}
+
+/// Sends the outcome of a release, or warns of its loss if nobody waits for that.
+fn report(sender: oneshot::Sender<Result<()>>, outcome: Result<Option<UnseenLoss>>) {
+    match outcome {
+        Ok(Some(loss)) => sender.send(Err(loss.error())).unwrap_or_else(|_| loss.warn()),
+        outcome => drop(sender.send(outcome.map(drop))),
     }
 }
 
@@ -86,7 +161,7 @@ fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
             return None;
         }
     }
-    // Delete a retained node here too, because its block has seen no loss and expects the lock to be free after the release.
+    // Delete a retained node here too, because its program expects the lock to be free after the release.
     let is_freed = was_retained && !held_node.has_guards() && held_node.loss_handlers().are_done();
     // Delete a retained node only while the lease is valid. Without a lease, the release does not wait for the delete anyway, and
     // a duplicate of the session's own delete would only make their shared transaction fail.
@@ -95,23 +170,41 @@ fn end_hold(context: &Arc<Context>, hold: &Hold) -> Option<Arc<HeldNode>> {
 
 /// Deletes the nodes of locks in a task of its own, whether or not anybody waits for the answer. Returns `None` if there are none.
 pub(crate) fn delete(context: &Context, held_nodes: Few<Arc<HeldNode>>) -> Option<Answer<()>> {
+    delete_and_report(context, held_nodes, false)
+}
+
+/// Like [`delete`]. If the program `is_unaware` of a loss, a node that was already gone is reported.
+fn delete_and_report(
+    context: &Context,
+    held_nodes: Few<Arc<HeldNode>>,
+    is_unaware: bool,
+) -> Option<Answer<()>> {
     if held_nodes.is_empty() {
         return None;
     }
     let (sender, answer) = oneshot::channel();
     context.spawn(async move {
+        let delete = async |node: &Arc<HeldNode>| {
+            Ok(node.delete().await?.filter(|_| is_unaware).map(|loss| node.unseen(loss)))
+        };
         let mut deleting = pin!(async {
             match &held_nodes[..] {
                 // Avoid `join_all` for the usual single node, which saves four allocations.
-                [only] => only.delete().await,
-                all => join_all(all.iter().map(|held_node| held_node.delete())).await.into_iter().collect(),
+                [only] => delete(only).await,
+                all => {
+                    let outcomes = join_all(all.iter().map(|node| delete(node))).await;
+                    outcomes.into_iter().try_fold(None, |first, outcome: Result<_>| Ok(first.or(outcome?)))
+                }
             }
         });
         let session = held_nodes[0].session();
         while session.is_alive() {
             if let Ok(outcome) = timeout(session.lease_remaining(), &mut deleting).await {
-                return drop(sender.send(outcome));
+                return report(sender, outcome);
             }
+        }
+        if session.is_gone() {
+            return report(sender, deleting.await);
         }
         // Let the release return once the lease has ended, instead of waiting out the outage. The delete goes on.
         drop(sender.send(Ok(())));

@@ -6,7 +6,6 @@ use super::Guard;
 use super::loss_handler::{note_failed_check, note_loss_raised};
 use crate::error::{Error, ErrorCode};
 use crate::locks::held::guarded_write::{self, GuardedWrite};
-use crate::locks::scope::current_owners;
 use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::session::Loss;
@@ -97,13 +96,12 @@ impl Guard {
                 return Err(Error::closed());
             };
             let (holds, order) = (state.holds.clone(), state.writes.get_or_init(Arc::default).clone());
-            let owners = current_owners();
             Ok(Op::new(state.context.runtime(), move |deadline| {
                 let ticket = order.start(path.as_str(), matches!(write, GuardedWrite::Create { .. }));
                 async move {
                     let written = guarded_write::run(&session, &holds, &path, write, ticket, deadline).await;
                     if written.as_ref().is_err_and(|error| error.code() == ErrorCode::LockLost) {
-                        note_failed_check(&holds, &owners);
+                        note_failed_check(&holds);
                         note_loss_raised(&holds);
                     }
                     written

@@ -1,12 +1,12 @@
-//! The grace period: how long the node of a lost lock stays, so that its holder can stop before the next one starts.
+//! The grace period: how long the node of a lost lock stays for its loss handlers, or for a bare guard after a planned stop, and
+//! how long a close waits for running code.
 //!
 //! 1. After an unplanned loss, it lasts 3/8 of the session timeout (`Session::lease_margin`). It cannot last longer, because the
 //!    servers could have expired the session by then.
 //! 2. After a resignation, it lasts for the client's `grace_period`, and the lease is renewed meanwhile.
 //! 3. A `grace_period` longer than 3/8 of the session timeout is cut short when the lease ends or `max_hold` passes, so that a
 //!    holder cannot extend either limit by resigning.
-//! 4. The grace period of a retained node begins when its retention ends (`lapse.rs`). If the retention itself outlasts a
-//!    grace period, the client warns.
+//! 4. The node may stay longer for its code (`retention.rs`). The grace period of a retained node begins when its retention ends.
 
 use std::future::pending;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use tokio::time::{sleep, timeout};
 use super::state::{Event, Phase};
 use super::{HeldNode, HoldState};
 use crate::session::{Loss, Waiting};
+use crate::util::time::Instant;
 
 impl HeldNode {
     /// Tells the holders of this node and its companions to stop. The nodes stay until all their holds have ended.
@@ -41,6 +42,11 @@ impl HeldNode {
             && self.session.is_alive()
     }
 
+    /// Returns when the holder resigned, if it [is resigning](HeldNode::is_resigning).
+    pub(crate) fn resigning_since(&self) -> Option<Instant> {
+        self.is_resigning().then(|| self.state.lock().lost_at).flatten()
+    }
+
     /// Returns whether the holder is resigning, or the node was lost only because its own client was closed.
     pub(crate) fn is_loss_planned(&self) -> bool {
         let is_requested = matches!(self.state(), HoldState::Lost(loss) if self.reason_of(loss).is_none());
@@ -61,8 +67,9 @@ impl HeldNode {
         tokio::select! {
             biased;
             () = self.loss_handlers.done() => {}
-            () = self.clone().grace_ended() => {}
+            () = self.clone().grace_ended() => self.warn_of_retention(),
         }
+        self.code_ended().await;
     }
 
     /// Waits until the node is lost, and then for the length of its grace period. Never finishes if it is released.
@@ -70,7 +77,7 @@ impl HeldNode {
         self.ended().await;
         match self.phase() {
             Phase::Resigning { .. } => Box::pin(self.resignation_ended()).await,
-            Phase::Retained | Phase::Lost(_) | Phase::Forfeited => sleep(self.session.lease_margin()).await,
+            Phase::Retained | Phase::Lost(_) => sleep(self.session.lease_margin()).await,
             Phase::Held | Phase::Released => pending().await,
         }
     }
@@ -82,16 +89,11 @@ impl HeldNode {
         let cut_short = async {
             tokio::select! {
                 biased;
-                () = self.until(|phase| matches!(phase, Phase::Resigning { is_overdue: true, .. })) => {}
+                () = self.until(|state| matches!(state.phase, Phase::Resigning { is_overdue: true, .. })) => {}
                 () = self.session.lease_ended() => {}
             }
         };
         let _elapsed =
             timeout(self.session.grace(), join(sleep(self.session.lease_margin()), cut_short)).await;
-    }
-
-    /// Notes that `max_hold` has passed.
-    pub(super) fn note_overdue(&self) {
-        self.apply(|_| Some(Event::Overdue));
     }
 }

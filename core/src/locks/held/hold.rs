@@ -132,7 +132,7 @@ impl Hold {
             let callbacks = hold.callbacks.lock();
             if !hold.has_ended() {
                 hold.held_node.give_up_and_unlock(callbacks, Loss::HeldTooLong);
-                hold.held_node.note_overdue();
+                hold.held_node.cut_short(Loss::HeldTooLong);
             }
         });
         self.replace_limit(task.map(|task| task.abort_handle()));
@@ -153,8 +153,8 @@ impl Hold {
         }
     }
 
-    /// Gives the lock up voluntarily. The hold counts as a loss handler, so the node stays until the hold or the grace period
-    /// ends.
+    /// Gives the lock up voluntarily. The hold counts as a loss handler, so the node of a bare guard stays until the hold
+    /// or the grace period ends.
     pub(crate) fn resign(&self) {
         let callbacks = self.callbacks.lock();
         if self.is_held_or_retained() {
@@ -206,8 +206,8 @@ impl Hold {
     }
 
     /// Makes the loss final after the program has checked the guard and was told that the lock is not held. This applies even if
-    /// the lease has been renewed since. `owners` identifies the code that checked. A released hold stays released.
-    pub(crate) fn note_failed_check(&self, owners: &[u64]) {
+    /// the lease has been renewed since. A released hold stays released.
+    pub(crate) fn note_failed_check(&self) {
         self.held_node.session().note_lapse();
         // Lock `callbacks`, which blocks `end`. Otherwise the hold could end right after the check below, and this call would
         // give up a node that has been handed to another guard.
@@ -217,7 +217,7 @@ impl Hold {
             true => drop(callbacks),
         }
         if self.state() != HoldState::Released {
-            self.held_node.note_loss_seen(owners);
+            self.held_node.note_loss_seen();
         }
     }
 

@@ -5,35 +5,21 @@
 //!
 //! 1. The node is lost if the program listens for its loss, or checks a guard before the lease is renewed. A loss is final.
 //!    Otherwise the node stays held. A node that a recipe holds for its own use is lost at once.
-//! 2. If the check came from outside the block, such as from a health check, the block does not know of the loss. The lost node
-//!    is then *retained*: it is not deleted until its blocks end, check the guard or listen. `max_hold`, a resignation, and the
-//!    end of the node or its session also end the retention. The grace period begins only then (`grace.rs`). A leader whose node is
-//!    retained still leads, unless a check or a write of its guard has failed with the loss, on whichever thread.
+//! 2. The lost node is *retained* until its guards are released, whoever has checked or listened (`retention.rs`). A leader whose
+//!    node is retained still leads, unless a listener was told, or a check or a write of its guard has failed with the loss.
 //! 3. A function that ran during a lapse loses its lock if the program has seen the loss of any other lock of the client, because
 //!    it may have returned early for that reason. The loss of a job's lock affects only the jobs nested in that job.
 //! 4. A thread or task may acquire a mutex again that it has in fact kept through the lapse. It then waits for itself, with a
 //!    warning (`warnings.rs`). The old node stays, because its guard may have been passed to a worker that still runs. It is
-//!    given up only if it has a declared owner, or is lost and retained by the caller's own block. A reentrant lock is
-//!    re-entered instead, with the same warning if the program has seen a loss and no block runs under the node.
+//!    given up only if it has a declared owner. A reentrant lock is re-entered instead, with the same warning if the program has
+//!    seen a loss and no block runs under the node.
 
 use std::sync::Arc;
 
 use super::hold::Hold;
-use super::state::{Event, Holder, Phase};
+use super::state::Holder;
 use super::{HeldNode, HoldState};
-use crate::session::{Loss, TrackedNode, Waiting};
-
-/// Marks a block as running under a node, until this is dropped.
-pub(crate) struct Block {
-    node: Arc<HeldNode>,
-    owner: u64,
-}
-
-impl Drop for Block {
-    fn drop(&mut self) {
-        self.node.end_blocks(|owner| owner == self.owner);
-    }
-}
+use crate::session::{Loss, TrackedNode};
 
 /// Turning a lapse into a loss (step 1).
 impl HeldNode {
@@ -76,8 +62,8 @@ impl HeldNode {
         self.state.lock().has_lapsed
     }
 
-    /// Records that the code identified by `owners` has seen the loss. Blocks with these owner ids no longer retain the node.
-    pub(crate) fn note_loss_seen(&self, owners: &[u64]) {
+    /// Records that the program has seen the loss.
+    pub(crate) fn note_loss_seen(&self) {
         let mut state = self.state.lock();
         state.is_loss_seen = true;
         let may_stop_others =
@@ -86,39 +72,12 @@ impl HeldNode {
         if may_stop_others {
             self.session.note_loss_seen();
         }
-        self.end_blocks(|owner| owners.contains(&owner));
     }
 
-    /// Records that a listener was told of the loss. No block retains the node then, because a listener can
-    /// stop them all.
+    /// Records that a listener was told of the loss.
     pub(crate) fn note_listener_notified(&self) {
-        self.note_loss_seen(&[]);
-        self.end_blocks(|_| true);
-    }
-
-    /// Returns whether the program has seen the loss. Code that returns afterwards may have stopped early.
-    pub(crate) fn is_loss_seen(&self) -> bool {
-        self.state.lock().is_loss_seen
-    }
-}
-
-/// Retaining a lost node (step 2).
-impl HeldNode {
-    /// Records that a block runs under the node. `runners` are the ids of the thread and task that run it.
-    pub(crate) fn open_block(self: &Arc<HeldNode>, owner: u64, runners: &[u64]) -> Block {
-        let mut state = self.state.lock();
-        // Forget which thread or task acquired the guard if a different one runs the block. Otherwise a new acquire by the
-        // original requester would give up a lock that another task is now using (step 4).
-        state.requester.take_if(|requester| !runners.contains(requester));
-        state.blocks.push(owner);
-        Block { node: self.clone(), owner }
-    }
-
-    fn end_blocks(&self, is_ending: impl Fn(u64) -> bool) {
-        self.apply(|state| {
-            state.blocks.retain(|owner| !is_ending(*owner));
-            state.blocks.is_empty().then_some(Event::BlocksEnd)
-        });
+        self.note_loss_seen();
+        self.note_loss_raised();
     }
 
     /// Records that a check or a guarded write has failed with the loss.
@@ -130,40 +89,9 @@ impl HeldNode {
         self.state.lock().is_loss_raised
     }
 
-    /// Returns whether the node is retained under a renewed lease, so that no other client can have the lock. Returns `false` to
-    /// the blocks that retain it, which are identified by `owners`: they must learn of the loss.
-    pub(crate) fn is_certainly_retained(&self, owners: &[u64]) -> bool {
-        let is_own_block = self.state.lock().blocks.iter().any(|owner| owners.contains(owner));
-        !is_own_block && self.is_retained() && self.session.is_alive()
-    }
-
-    /// Waits until the node is neither held nor retained.
-    pub(crate) async fn retention_ended(&self) {
-        self.ended().await;
-        if self.is_retained() {
-            Box::pin(self.retain()).await;
-        }
-    }
-
-    async fn retain(&self) {
-        let mut renewal = Waiting::new(&self.session);
-        renewal.set_next_in_line();
-        tokio::select! {
-            biased;
-            () = self.until(|phase| phase != Phase::Retained) => {}
-            () = self.session.gone() => {}
-        }
-    }
-
-    /// Ends the retention of this node and its companions, although their block is still running.
-    pub(crate) fn forfeit(self: &Arc<HeldNode>) {
-        self.end_retention(Event::Forfeit);
-    }
-
-    pub(super) fn end_retention(self: &Arc<HeldNode>, event: Event) {
-        if self.is_retained() {
-            self.with_companions().for_each(|node| _ = node.apply(|_| Some(event)));
-        }
+    /// Returns whether the program has seen the loss. Code that returns afterwards may have stopped early.
+    pub(crate) fn is_loss_seen(&self) -> bool {
+        self.state.lock().is_loss_seen
     }
 }
 
@@ -202,8 +130,7 @@ impl HeldNode {
     /// block is running under it, and the program has seen a loss since. It does not matter which code saw the loss, because an
     /// owner never passes its guard on.
     pub(crate) fn give_up_for_reacquire(self: &Arc<HeldNode>) {
-        let is_in_block = !self.state.lock().blocks.is_empty();
-        if !is_in_block {
+        if !self.has_block() {
             self.lose_if_interrupted();
         }
     }
@@ -211,26 +138,19 @@ impl HeldNode {
     /// Called when the node's owner re-enters the lock (step 4). Only warns, because a program that starts again after a loss
     /// looks the same as a nested call, whose caller still needs the lock.
     pub(crate) fn warn_if_abandoned(&self) {
-        if self.is_interrupted() && self.state.lock().blocks.is_empty() {
+        if self.is_interrupted() && !self.has_block() {
             self.warn_of_kept_guard("re-enters");
         }
     }
 
-    /// Called when another acquire of this client is about to wait for this node (step 4). Gives the node up if the caller's own
-    /// block retains it, or warns if the wait may never end.
+    /// Called when another acquire of this client is about to wait for this node (step 4). Warns if the wait may never end.
     ///
     /// `requester` identifies the caller when the acquire starts, and is `None` once the acquire has found that it must wait.
-    pub(super) fn give_up_or_warn_waiter(self: &Arc<HeldNode>, requester: Option<u64>) {
-        let state = self.state.lock();
-        let (is_requester, is_in_block) =
-            (requester.is_some() && requester == state.requester, !state.blocks.is_empty());
-        drop(state);
-        if is_requester && is_in_block {
-            self.forfeit();
-        }
+    pub(super) fn warn_waiter(&self, requester: Option<u64>) {
         // Don't warn about waiting for another thread's block, which normally ends by itself.
-        let may_wait_forever = is_requester || (requester.is_none() && !is_in_block);
-        if self.is_retained() || (may_wait_forever && self.has_lapsed() && self.is_current()) {
+        let may_wait_forever =
+            requester.map_or(!self.has_block(), |requester| self.was_acquired_by(requester));
+        if may_wait_forever && (self.is_retained() || self.has_lapsed() && self.is_current()) {
             self.warn_of_kept_guard("waits for");
         }
     }

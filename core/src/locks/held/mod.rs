@@ -7,36 +7,39 @@
 //! 2. The lease keeper forgets it.
 //! 3. A released node is deleted, and the client's next waiter is told, so that it need not list the queue
 //!    (`locks/succession.rs`). For a lost node, the loss is reported, and the node is deleted when the loss handlers have
-//!    returned (`session/orphans/lost_nodes.rs`). If only its lease has ended, it may first be retained for the block that runs
-//!    under it (`lapse.rs`).
+//!    returned (`session/orphans/lost_nodes.rs`). Before that, it stays for the code that runs under it
+//!    (`retention.rs`).
 
 mod grace;
 pub(crate) mod guarded_write;
 pub(crate) mod hold;
 pub(crate) mod job;
 mod lapse;
+mod retention;
 mod state;
+pub(crate) mod unseen_loss;
 mod warnings;
 pub(crate) mod write_order;
 
 use std::fmt;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::error::Result;
 use crate::locks::succession::OwnPosition;
 use crate::runtime::spawn;
-use crate::session::{Loss, LossHandlers, Session, TrackedNode};
+use crate::session::{Deletion, Loss, LossHandlers, Session, TrackedNode};
 use crate::util::few::Few;
 use crate::util::time::Instant;
 
 use hold::Hold;
 pub(crate) use state::HoldState;
-use state::{Event, Phase, State};
+use state::{Event, Holder, Phase, State};
 
 /// A lock's node that this process holds.
 pub(crate) struct HeldNode {
@@ -55,7 +58,10 @@ pub(crate) struct HeldNode {
     has_listener: AtomicBool,
     is_loss_logged: AtomicBool,
     is_kept_guard_warned: AtomicBool,
+    is_retention_warned: AtomicBool,
     revoke_requested: AtomicBool,
+    /// The number of releases that have begun to delete the node.
+    deletes: AtomicUsize,
     loss_handlers: LossHandlers,
     /// All nodes of a guard that holds several locks, such as a multi-mutex. If one of these *companions* is lost, all are lost.
     companions: OnceLock<Arc<Mutex<Vec<Weak<HeldNode>>>>>,
@@ -68,11 +74,6 @@ pub(crate) struct HeldNode {
 }
 
 impl HeldNode {
-    /// Returns whether the node still has unreleased guards, even if the lock is lost.
-    pub(crate) fn has_guards(&self) -> bool {
-        !self.holds.lock().is_empty()
-    }
-
     /// Registers a node with its session's lease keeper. Returns the first hold on it.
     pub(crate) fn begin(session: &Arc<Session>, node: Arc<str>, identity: Arc<str>, token: u64) -> Arc<Hold> {
         let held_node = Arc::new(HeldNode {
@@ -88,7 +89,9 @@ impl HeldNode {
             has_listener: AtomicBool::new(false),
             is_loss_logged: AtomicBool::new(false),
             is_kept_guard_warned: AtomicBool::new(false),
+            is_retention_warned: AtomicBool::new(false),
             revoke_requested: AtomicBool::new(false),
+            deletes: AtomicUsize::new(0),
             loss_handlers: LossHandlers::default(),
             companions: OnceLock::new(),
             lost_companion: OnceLock::new(),
@@ -128,17 +131,26 @@ impl HeldNode {
         self.position.get()
     }
 
-    /// Deletes the node after its release (step 3), and returns when it is gone.
-    pub(crate) async fn delete(&self) -> Result<()> {
-        let is_deleted = match self.position.get().filter(|_| self.state() == HoldState::Released) {
-            Some(position) => position.pass_on(&self.session, &self.node).await,
-            None => false,
-        };
-        if !is_deleted {
-            let deleted = self.session.delete(self.node.clone()).await;
-            deleted.map_err(|fault| fault.into_error(&format!("deleting {}", self.node)))?;
+    /// Deletes the node after its release (step 3), and returns when it is gone. Returns the reason if it was gone before.
+    pub(crate) async fn delete(&self) -> Result<Option<Loss>> {
+        self.deletes.fetch_add(1, Ordering::AcqRel);
+        let link = || self.session.linked_now().map(|link| link.number());
+        let (first_link, is_released) = (link(), self.state() == HoldState::Released);
+        if let Some(position) = self.position.get().filter(|_| is_released)
+            && position.pass_on(&self.session, &self.node).await
+        {
+            return Ok(None);
         }
-        Ok(())
+        // A missing node proves nothing if this client may have deleted it itself: as a lost node, in a transaction whose link has
+        // ended, or in another release.
+        let is_first = is_released && (first_link.is_none() || first_link == link());
+        let deleted = self.session.delete(self.node.clone()).await;
+        let loss = match deleted.map_err(|fault| fault.into_error(&format!("deleting {}", self.node)))? {
+            Deletion::Missing if is_first && self.deletes.load(Ordering::Acquire) == 1 => Loss::NodeDeleted,
+            Deletion::SessionGone => Loss::SessionGone,
+            Deletion::Missing | Deletion::Done => return Ok(None),
+        };
+        Ok(Some(loss).filter(|_| !self.session.is_closed()))
     }
 
     fn add_hold(self: &Arc<HeldNode>, holds: &mut Few<Weak<Hold>>) -> Arc<Hold> {
@@ -168,7 +180,7 @@ impl HeldNode {
         state.phase = after;
         drop(state);
         let has_ended = before == Phase::Held && after != before;
-        if has_ended {
+        if has_ended && after == Phase::Released {
             self.session.lease_keeper().remove(self);
         }
         if after != before {
@@ -225,8 +237,10 @@ impl HeldNode {
         let mut holds = self.holds.lock();
         holds.retain(|other| !std::ptr::eq(other.as_ptr(), hold));
         if holds.is_empty() {
-            drop(holds);
-            self.warn_if_loss_unseen();
+            self.apply(|state| {
+                state.holder = Holder::Recipe;
+                Some(Event::HoldsEnd)
+            });
         }
     }
 
@@ -243,7 +257,10 @@ impl HeldNode {
 
     /// Marks the node as lost (steps 1 and 2). Returns whether it was held until now.
     fn end(&self, loss: Loss) -> bool {
-        self.apply(|state| Some(Event::Lose { loss, is_in_block: !state.blocks.is_empty() }))
+        self.apply(|state| {
+            state.lost_at.get_or_insert_with(Instant::now);
+            Some(Event::Lose { loss, is_in_use: state.holder != Holder::Recipe || state.blocks > 0 })
+        })
     }
 
     /// Marks the node and its companions as lost. Returns the companions that were held until now, or `None` if this node was
@@ -271,6 +288,8 @@ impl HeldNode {
         } else {
             self.session.ephemerals().note_gone(&self.node);
         }
+        // Only now, so that a close finds the node among either the held or the lost ones.
+        self.session.lease_keeper().remove(&**self);
         self.position.get().inspect(|position| position.lose());
         self.holds().iter().for_each(|hold| hold.notify_lost(loss));
     }
@@ -285,21 +304,26 @@ impl HeldNode {
         self.has_listener.store(true, Ordering::Release);
     }
 
+    /// Returns whether the node still has unreleased guards, even if the lock is lost.
+    pub(crate) fn has_guards(&self) -> bool {
+        !self.holds.lock().is_empty()
+    }
+
     fn holds(&self) -> Vec<Arc<Hold>> {
         self.holds.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Waits until the node is not held any more. Returns its final state.
     pub(crate) async fn ended(&self) -> HoldState {
-        self.until(|phase| phase != Phase::Held).await;
+        self.until(|state| state.phase != Phase::Held).await;
         self.state()
     }
 
-    async fn until(&self, condition: fn(Phase) -> bool) {
+    async fn until(&self, condition: impl Fn(&State) -> bool) {
         loop {
             // Subscribe before reading the phase, so that a change in between is not missed.
             let changed = self.changed.notified();
-            if condition(self.phase()) {
+            if condition(&self.state.lock()) {
                 return;
             }
             changed.await;
@@ -328,8 +352,16 @@ impl TrackedNode for HeldNode {
         self.state() == HoldState::Held
     }
 
-    fn is_retained(&self) -> bool {
-        self.phase() == Phase::Retained && !self.session.is_gone()
+    fn is_kept(&self) -> bool {
+        self.state.lock().is_kept() && !self.session.is_gone()
+    }
+
+    fn outlasts_close(&self) -> bool {
+        self.must_outlast_close()
+    }
+
+    fn unused(self: Arc<HeldNode>) -> BoxFuture<'static, ()> {
+        Box::pin(self.blocks_ended())
     }
 
     fn begin_watch(&self) -> bool {
@@ -343,7 +375,7 @@ impl TrackedNode for HeldNode {
     fn lose(self: Arc<HeldNode>, loss: Loss) {
         self.give_up(loss);
         if loss == Loss::NodeDeleted {
-            self.forfeit();
+            self.cut_short(loss);
         }
     }
 
@@ -356,7 +388,15 @@ impl TrackedNode for HeldNode {
     }
 
     fn note_own_waiter(self: Arc<HeldNode>, requester: Option<u64>) {
-        self.give_up_or_warn_waiter(requester);
+        self.warn_waiter(requester);
+    }
+
+    fn yield_to(self: Arc<HeldNode>, requester: u64) -> bool {
+        if !self.was_acquired_by(requester) {
+            return true;
+        }
+        self.yield_if_bare();
+        !self.is_retained()
     }
 
     fn request_revoke(&self) {

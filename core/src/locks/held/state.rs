@@ -1,22 +1,27 @@
 //! The state of a held node. [`Phase::after`] has all its transitions.
 
 use crate::session::Loss;
-use crate::util::few::Few;
+use crate::util::time::Instant;
 
 /// The mutable state of a held node. It has one mutex, so that each transition sees all of it at once.
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) phase: Phase,
     pub(super) holder: Holder,
-    /// The owner ids of the blocks that run under the node and have not seen a loss.
-    pub(super) blocks: Few<u64>,
+    pub(super) lost_at: Option<Instant>,
+    /// The number of blocks and functions that run under the node.
+    pub(super) blocks: usize,
+    /// `true` if one of those blocks has closed the client, and so has asked for the end of its lock.
+    pub(super) ends_with_close: bool,
+    /// Why the node no longer waits for its code: `max_hold` has passed, or the node was deleted.
+    pub(super) cut_short: Option<Loss>,
     /// The thread or task that acquired the current guard. `None` if that is unknown, or another one runs a block under the
     /// guard.
     pub(super) requester: Option<u64>,
     /// `true` if the lease has lapsed since the current guard was granted.
     pub(super) has_lapsed: bool,
     pub(super) is_loss_seen: bool,
-    /// `true` if a check or a guarded write has failed with the loss, which the code that does the work may have caught.
+    /// `true` if a listener was told of the loss, or a check or a guarded write has failed with it.
     pub(super) is_loss_raised: bool,
     /// `true` if the node belongs to a job without nested jobs, so that its loss affects no other lock.
     pub(super) is_independent: bool,
@@ -38,17 +43,15 @@ pub(super) enum Holder {
 pub(super) enum Phase {
     #[default]
     Held,
-    /// Lost in a lapse, but not deleted yet, because a running block has not seen the loss.
+    /// Lost in a lapse, but not deleted yet, because the program has not released it.
     Retained,
-    /// Lost, but the holder may finish within the grace period of a planned stop. `max_hold` can cut that short.
+    /// Lost in a planned stop. A block may finish, and a bare guard gets the grace period. `max_hold` can cut that short.
     Resigning {
         loss: Loss,
         is_overdue: bool,
     },
     /// Lost. The node is deleted when the loss handlers have returned or the grace period is over.
     Lost(Loss),
-    /// Like `Lost`, but the retention was ended while the block was still running.
-    Forfeited,
     Released,
 }
 
@@ -59,15 +62,15 @@ pub(super) enum Event {
     Release,
     Lose {
         loss: Loss,
-        is_in_block: bool,
+        is_in_use: bool,
     },
-    /// The last block has ended, or has learned of the loss.
-    BlocksEnd,
+    /// The last hold has ended after the loss.
+    HoldsEnd,
     /// A planned stop begins after the loss.
     Resign,
     /// `max_hold` passes after the loss.
     Overdue,
-    /// The retained node was deleted, or the thread or task of its block is acquiring the same lock again.
+    /// The retained node was deleted, or the thread or task that acquired its bare guard asks for the mutex again.
     Forfeit,
 }
 
@@ -76,14 +79,13 @@ impl Phase {
         use Loss::{LeaseEnded, Resigned};
         match (self, event) {
             (Phase::Held, Event::Release) => Phase::Released,
-            (Phase::Held, Event::Lose { loss: LeaseEnded, is_in_block: true }) => Phase::Retained,
+            (Phase::Held, Event::Lose { loss: LeaseEnded, is_in_use: true }) => Phase::Retained,
             (Phase::Held, Event::Lose { loss: Resigned, .. }) => {
                 Phase::Resigning { loss: Resigned, is_overdue: false }
             }
             (Phase::Held, Event::Lose { loss, .. }) => Phase::Lost(loss),
-            (Phase::Retained, Event::BlocksEnd | Event::Overdue) => Phase::Lost(LeaseEnded),
+            (Phase::Retained, Event::HoldsEnd | Event::Overdue | Event::Forfeit) => Phase::Lost(LeaseEnded),
             (Phase::Retained, Event::Resign) => Phase::Resigning { loss: LeaseEnded, is_overdue: false },
-            (Phase::Retained, Event::Forfeit) => Phase::Forfeited,
             (Phase::Resigning { loss, .. }, Event::Overdue) => Phase::Resigning { loss, is_overdue: true },
             _ => self,
         }
@@ -94,7 +96,7 @@ impl Phase {
         match self {
             Phase::Held => HoldState::Held,
             Phase::Released => HoldState::Released,
-            Phase::Retained | Phase::Forfeited => HoldState::Lost(Loss::LeaseEnded),
+            Phase::Retained => HoldState::Lost(Loss::LeaseEnded),
             Phase::Resigning { loss, .. } | Phase::Lost(loss) => HoldState::Lost(loss),
         }
     }
@@ -117,8 +119,8 @@ mod tests {
 
     const LOSSES: [Loss; 5] = [LeaseEnded, SessionGone, NodeDeleted, HeldTooLong, Resigned];
 
-    fn lose(loss: Loss, is_in_block: bool) -> Event {
-        Lose { loss, is_in_block }
+    fn lose(loss: Loss, is_in_use: bool) -> Event {
+        Lose { loss, is_in_use }
     }
 
     fn resigning(loss: Loss, is_overdue: bool) -> Phase {
@@ -131,21 +133,20 @@ mod tests {
             (Held, Release, Released),
             (Held, lose(LeaseEnded, false), Lost(LeaseEnded)),
             (Held, lose(LeaseEnded, true), Retained),
-            (Retained, BlocksEnd, Lost(LeaseEnded)),
+            (Retained, HoldsEnd, Lost(LeaseEnded)),
             (Retained, Overdue, Lost(LeaseEnded)),
             (Retained, Resign, resigning(LeaseEnded, false)),
-            (Retained, Forfeit, Forfeited),
+            (Retained, Forfeit, Lost(LeaseEnded)),
             (resigning(LeaseEnded, false), Overdue, resigning(LeaseEnded, true)),
             (resigning(Resigned, false), Overdue, resigning(Resigned, true)),
         ];
-        let mut events = vec![Release, BlocksEnd, Resign, Overdue, Forfeit];
-        for is_in_block in [false, true] {
-            table.push((Held, lose(Resigned, is_in_block), resigning(Resigned, false)));
+        let mut events = vec![Release, HoldsEnd, Resign, Overdue, Forfeit];
+        for is_in_use in [false, true] {
+            table.push((Held, lose(Resigned, is_in_use), resigning(Resigned, false)));
             table.extend(
-                [SessionGone, NodeDeleted, HeldTooLong]
-                    .map(|loss| (Held, lose(loss, is_in_block), Lost(loss))),
+                [SessionGone, NodeDeleted, HeldTooLong].map(|loss| (Held, lose(loss, is_in_use), Lost(loss))),
             );
-            events.extend(LOSSES.map(|loss| lose(loss, is_in_block)));
+            events.extend(LOSSES.map(|loss| lose(loss, is_in_use)));
         }
         for phase in table.iter().flat_map(|(from, _, to)| [*from, *to]) {
             for event in &events {

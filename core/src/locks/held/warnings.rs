@@ -3,9 +3,9 @@
 use std::sync::atomic::Ordering;
 
 use super::HeldNode;
-use super::state::{Holder, Phase};
+use super::state::Phase;
 use crate::metrics::labels::Reason;
-use crate::runtime::{Runtime, callback, compute};
+use crate::runtime::callback;
 use crate::session::Loss;
 use crate::util::stderr::{self, OnceEachProcess};
 
@@ -31,13 +31,30 @@ impl HeldNode {
         }
     }
 
-    /// Warns that the lost node blocks other clients, because the code under it has not noticed the loss.
-    pub(super) fn warn_of_retention(&self) {
-        let message = "lost in an outage, but the code under it has not noticed; while the session lasts, other clients wait until \
-                       that code ends, checks its guard or listens for the loss";
-        let node = self.node.clone();
-        tracing::warn!(node = &*node, "{message}");
-        callback::dispatch(move || stderr::print(&node, message));
+    /// Warns once that the node blocks other clients, if it stays for its code (`retention.rs`).
+    pub(crate) fn warn_of_retention(&self) {
+        let state = self.state.lock();
+        let message = match state.phase {
+            _ if state.cut_short.is_some() || self.session.is_gone() && !self.session.is_closed() => return,
+            Phase::Retained if state.blocks == 0 => {
+                "lost in an outage, but its guard was not released; other clients wait until you release it, or max_hold passes"
+            }
+            Phase::Retained => {
+                "lost in an outage, but the code under it is still running; other clients wait until it ends, so make it check \
+                 its guard and return, or set max_hold"
+            }
+            Phase::Lost(Loss::SessionGone) | Phase::Held | Phase::Resigning { .. } if state.blocks > 0 => {
+                "a function is still running after its grace period; other clients wait until it ends, so make it check its \
+                 guard and return, or set max_hold"
+            }
+            _ => return,
+        };
+        drop(state);
+        if !self.is_retention_warned.swap(true, Ordering::AcqRel) {
+            let node = self.node.clone();
+            tracing::warn!(node = &*node, "{message}");
+            callback::dispatch(move || stderr::print(&node, message));
+        }
     }
 
     /// Warns that the program may have abandoned this node's guard. `action` is what a call of the same client does with the node.
@@ -53,42 +70,4 @@ impl HeldNode {
             callback::dispatch(move || WARNING.print(&node, &message));
         }
     }
-
-    /// Warns if the node was gone while the program used it, and the program never saw the loss. Called when the last hold has
-    /// ended.
-    pub(super) fn warn_if_loss_unseen(&self) {
-        let mut state = self.state.lock();
-        let was_unaware = std::mem::take(&mut state.holder) != Holder::Recipe && !state.is_loss_seen;
-        let phase = state.phase;
-        drop(state);
-        let is_gone = match phase {
-            _ if !was_unaware || self.session.is_closed() => return,
-            Phase::Resigning { loss: Loss::Resigned, .. } | Phase::Lost(Loss::HeldTooLong) => return,
-            Phase::Lost(Loss::SessionGone | Loss::NodeDeleted) | Phase::Forfeited => true,
-            _ => self.session.is_gone(),
-        };
-        if is_gone && callback::check_may_wait().is_ok() {
-            // Print on this thread, because the process may be about to exit.
-            warn_of_unseen_loss(self.lost_node());
-        } else if (is_gone || self.session.may_have_expired())
-            && let Ok(runtime) = Runtime::get()
-        {
-            let (session, node) = (self.session.clone(), self.lost_node().to_owned());
-            // Ask the servers first, because a process that was paused or cut off does not know yet whether its session has
-            // expired.
-            runtime.spawn(async move {
-                if is_gone || session.confirm().await.is_err() {
-                    compute(move || warn_of_unseen_loss(&node)).await;
-                }
-            });
-        }
-    }
-}
-
-fn warn_of_unseen_loss(node: &str) {
-    static WARNING: OnceEachProcess = OnceEachProcess::new();
-    WARNING.print(
-        node,
-        "lost while in use, so another client may have held it too; check the guard during long work",
-    );
 }

@@ -2,7 +2,7 @@
 //! on itself.
 //!
 //! An owner is a number that the caller gives for a thread or a task. Its holds are recorded for each path of a client. Only a
-//! lock that is certainly held counts: a lost lock is queued for again.
+//! lock that is certainly held counts: a lost lock is queued for again, unless its node must stay.
 
 pub(crate) mod downgrade;
 pub(crate) mod role;
@@ -22,6 +22,10 @@ use crate::session::TrackedNode;
 use crate::util::weak_map::WeakMap;
 
 use role::{Requester, Role, Verdict, verdict};
+
+const LOST_IN_BLOCK: &str = "the caller is still inside the block that held it through an outage; leave that block before acquiring it again";
+const LOST_BARE: &str =
+    "its owner still has the guard that it held through an outage; release that guard first";
 
 /// The holds of one client's owners.
 #[derive(Debug, Default)]
@@ -65,10 +69,20 @@ pub(crate) fn record_mutex(context: &Context, path: &ZnodePath, requester: Reque
 
 /// Gives up the requester's earlier node at `path` if it has outlasted a lapse and is certainly unused. Otherwise warns that the
 /// new attempt waits behind that node (`held/lapse.rs`, step 4).
-pub(crate) fn give_up_abandoned(context: &Context, path: &ZnodePath, requester: Requester) {
+///
+/// # Errors
+/// `WOULD_DEADLOCK` if the requester runs a block under that node, which it has lost.
+pub(crate) fn give_up_abandoned(
+    context: &Context,
+    path: &ZnodePath,
+    requester: Requester,
+) -> Result<(), Error> {
     match requester {
         Requester::Unknown => {}
         Requester::Asking(owner) => {
+            if !ask_to_yield(context, path, owner) {
+                return Err(would_deadlock(path, LOST_IN_BLOCK));
+            }
             context.supervisor().session_now().inspect(|session| session.note_waiter_in(path, Some(owner)));
         }
         Requester::Owning(owner) => {
@@ -78,6 +92,13 @@ pub(crate) fn give_up_abandoned(context: &Context, path: &ZnodePath, requester: 
             mutexes.for_each(|(_, hold)| hold.held_node().give_up_for_reacquire());
         }
     }
+    Ok(())
+}
+
+/// Makes the lost mutex at `path` yield if `requester` has acquired it (`held/retention.rs`, step 4). Returns `false` if it stays.
+fn ask_to_yield(context: &Context, path: &ZnodePath, requester: u64) -> bool {
+    let lapsed = context.supervisor().session_now().map(|session| session.lapsed_in(path));
+    lapsed.into_iter().flatten().filter(|node| !node.clone().yield_to(requester)).count() == 0
 }
 
 /// Checks that the requester can queue for the lock at `path` without waiting behind a node that it holds itself.
@@ -91,12 +112,13 @@ pub(crate) fn check(
     requester: Requester,
 ) -> Result<(), Error> {
     let (Requester::Asking(owner) | Requester::Owning(owner)) = requester else { return Ok(()) };
+    if matches!(requester, Requester::Asking(_)) {
+        // A try inside the lost block needs no error, because it does not wait.
+        ask_to_yield(context, path, owner);
+    }
     let Some(entry) = context.shared::<Owners>().0.find(&(path.clone(), owner)) else { return Ok(()) };
     match entry.verdict(want).1 {
-        Verdict::Queue => {
-            entry.forfeit_lost();
-            Ok(())
-        }
+        Verdict::Queue => entry.yield_lost(path, want),
         // Readers do not exclude each other.
         Verdict::Join if want == Role::Read => Ok(()),
         Verdict::Join | Verdict::Downgrade => Err(would_deadlock(path, "its owner holds it already")),
@@ -150,13 +172,34 @@ impl Entry {
         }
     }
 
-    /// Gives up the nodes that the owner has lost but not released. They may still exist, and a new node of the owner would
-    /// queue behind them.
-    pub(crate) fn forfeit_lost(&self) {
-        for (_, hold) in self.holds().into_iter().filter(|(_, hold)| !hold.has_ended()) {
-            hold.held_node().lose_if_uncertain();
-            hold.held_node().forfeit();
+    /// Makes the owner's lost mutexes yield, so that its new node in the role `want` does not wait behind them
+    /// (`held/retention.rs`, step 4).
+    ///
+    /// # Errors
+    /// If a node must stay: `LOCK_LOST` for a call that would have re-entered it, and otherwise `WOULD_DEADLOCK`.
+    pub(crate) fn yield_lost(&self, path: &ZnodePath, want: Role) -> Result<(), Error> {
+        for (role, hold) in
+            self.holds().into_iter().filter(|(_, hold)| !hold.has_ended() && !hold.is_certain())
+        {
+            let node = hold.held_node();
+            if matches!(role, Role::Mutex | Role::Reentrant) && !node.has_block() {
+                node.lose_if_uncertain();
+                node.yield_if_bare();
+            }
+            let stays = node.is_retained() || node.is_current() && !node.session().is_gone();
+            match (stays, node.has_block()) {
+                (false, _) => {}
+                // Readers do not exclude each other.
+                _ if (role, want) == (Role::Read, Role::Read) => {}
+                (true, true) if matches!(verdict(want, &[role]), Verdict::Join | Verdict::Downgrade) => {
+                    hold.note_failed_check();
+                    hold.check_state()?;
+                }
+                (true, true) => return Err(would_deadlock(path, LOST_IN_BLOCK)),
+                (true, false) => return Err(would_deadlock(path, LOST_BARE)),
+            }
         }
+        Ok(())
     }
 
     fn holds(&self) -> Vec<(Role, Arc<Hold>)> {

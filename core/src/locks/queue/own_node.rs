@@ -63,7 +63,7 @@ impl OwnNode {
                 if let Some(link) = self.session.linked_now() {
                     link.flush_deferred_creates(&node.path);
                 }
-                self.session.delete(node.path.clone()).await
+                self.session.delete(node.path.clone()).await.map(drop)
             }
             NodeState::Pending { name_prefix, .. } | NodeState::Unconfirmed { name_prefix } => {
                 self.session.delete_by_prefix(directory, name_prefix).await

@@ -20,7 +20,8 @@
 //! is identified by its path without the number. That is unique, because the names of our sequential nodes contain a uuid. Group
 //! members have neither a uuid nor a number, and `known` keeps their whole paths.
 //!
-//! The paths also serve to check whether the session lives (`connect/resumption.rs`).
+//! The paths also serve to check whether the session lives (`connect/resumption.rs`), and to delete its nodes if it must
+//! outlast its client (`orphans/closed_session.rs`).
 
 use parking_lot::Mutex;
 
@@ -60,8 +61,16 @@ struct Nodes {
     /// The nodes whose creates are planned or unanswered, keyed by path without the sequence number. Semaphore permits that are
     /// created together share an entry.
     expected: FastMap<Key, ExpectedNode>,
-    /// The paths of the existing nodes, and of the expected ones that are not sequential and whose creates were sent.
-    known: FastMap<Key, Box<str>>,
+    /// The paths of the existing nodes, and of the expected ones whose creates were sent.
+    known: FastMap<Key, KnownNode>,
+}
+
+/// A node that exists or may exist.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct KnownNode {
+    pub(crate) path: Box<str>,
+    /// True if `path` is only a prefix, because the node is sequential and its sequence number is not known yet.
+    pub(crate) lacks_sequence_number: bool,
 }
 
 #[derive(Debug)]
@@ -130,14 +139,20 @@ impl Ephemerals {
         }
         let mut nodes = self.nodes.lock();
         nodes.reserve(&needs, self.max_bytes).map_err(Fault::Refused)?;
-        for (path, _) in surviving_ephemeral_creates(writes).filter(|(_, mode)| !mode.is_sequential()) {
-            nodes.known.insert(hash_of(path), path.into());
+        for (path, mode) in surviving_ephemeral_creates(writes) {
+            let (directory, name) = split(path);
+            let node = KnownNode { path: path.into(), lacks_sequence_number: mode.is_sequential() };
+            // Key a non-sequential node by its whole path. Its name may end in digits that are not a sequence number, as a
+            // group member's can.
+            let key =
+                if node.lacks_sequence_number { key_without_number(directory, name) } else { hash_of(path) };
+            nodes.known.insert(key, node);
         }
         Ok(needs)
     }
 
-    /// Returns the paths of the nodes that exist or may exist, as far as they are known, in order.
-    pub(crate) fn known_nodes(&self) -> Vec<Box<str>> {
+    /// Returns the nodes that exist or may exist, in the order of their paths.
+    pub(crate) fn known_nodes(&self) -> Vec<KnownNode> {
         let mut known: Vec<_> = self.nodes.lock().known.values().cloned().collect();
         known.sort_unstable();
         known
@@ -214,7 +229,7 @@ impl Ephemerals {
         nodes.remove_expected(key_without_number(directory, name));
         if nodes.existing.insert(hash_of(path)) {
             nodes.bytes += self.bytes_of(path);
-            nodes.known.insert(hash_of(path), path.into());
+            nodes.known.insert(hash_of(path), KnownNode { path: path.into(), lacks_sequence_number: false });
         }
     }
 

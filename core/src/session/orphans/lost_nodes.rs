@@ -3,7 +3,7 @@
 //! Nobody holds a lost lock, but its node would block every contender, including this client, for as long as the session lives. So:
 //!
 //! 1. The loss is reported. The node stays until the handlers of the loss have returned, but not beyond its grace period
-//!    (`locks/held/grace.rs`). It also stays while it is retained for a block that is still running (`locks/held/lapse.rs`).
+//!    (`locks/held/grace.rs`). It also stays for the code that runs under it (`locks/held/retention.rs`).
 //! 2. Then the node is deleted, as soon as there is a connection. The token fences off the work that the former
 //!    holder still does.
 //! 3. A new acquire by the same client waits for the loss handlers like any other contender. But it does not wait for the

@@ -2,17 +2,19 @@
 //!
 //! "The life of a disconnect" in ARCHITECTURE.md follows it step by step.
 
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::future::{FutureExt, maybe_done, pending};
+use futures_util::future::{FutureExt, maybe_done, pending, select};
 
 use super::{CurrentSession, Supervisor};
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::runtime::{restarted, spawn};
 use crate::session::connect::{Backoff, ConnectFault, Diagnosis};
 use crate::session::link::Health;
+use crate::session::orphans::closed_session::ClosedSession;
 use crate::session::protocol::{LinkEnd, hexadecimal};
 use crate::session::{BatchedLink, Link, LinkState, Session, State};
 use crate::util::time::Instant;
@@ -78,7 +80,7 @@ impl Supervisor {
             current = Some(self.publish_session(link));
         }
         self.current.send_replace(CurrentSession::Closed);
-        self.set_state(State::Closed);
+        self.set_closed();
     }
 
     /// Makes the session of this link the current one.
@@ -117,10 +119,11 @@ impl Supervisor {
                     LinkEnd::Expired | LinkEnd::Closed => return SessionEnd::Expired,
                 },
                 () = self.close_requested() => {
-                    // Mark the session as closed before sending the request. The close deletes this session's nodes, and a
-                    // waiter of this client must not mistake that for a grant.
-                    session.set_closed();
-                    close(&link).await;
+                    drop(reconnecting);
+                    match self.end_for_program(session) {
+                        Some(nodes) => Box::pin(self.outlast_client(nodes, &link)).await,
+                        None => close(&link).await,
+                    }
                     return SessionEnd::Closed;
                 }
                 never = searching => never,
@@ -137,13 +140,12 @@ impl Supervisor {
             let reconnected = tokio::select! {
                 link = &mut reconnecting => link,
                 () = self.close_requested() => {
-                    session.set_closed();
-                    // Wait briefly for a connection to send the close request. Otherwise the locks stay until the session
-                    // expires.
-                    match tokio::time::timeout(CLOSE_TIMEOUT, reconnecting).await {
-                        Ok(Some(link)) => close(&link).await,
-                        Ok(None) => {}
-                        Err(_) => log_unconfirmed_close(session.id()),
+                    match self.end_for_program(session) {
+                        Some(nodes) => {
+                            drop(reconnecting);
+                            Box::pin(self.outlast_client(nodes, &link)).await;
+                        }
+                        None => close_when_reconnected(session.id(), reconnecting).await,
                     }
                     return SessionEnd::Closed;
                 }
@@ -156,6 +158,53 @@ impl Supervisor {
             self.set_state(State::Connected);
             session.delete_late_nodes(next);
         }
+    }
+
+    /// Ends the session for the program. Returns its nodes if it must stay at the servers for running code.
+    fn end_for_program(&self, session: &Session) -> Option<ClosedSession> {
+        let nodes = ClosedSession::if_in_use(session).filter(|_| !*self.is_exiting.borrow());
+        // Mark the session as closed before deleting its nodes, so that a waiter of this client does not mistake that for a grant.
+        session.set_closed();
+        nodes
+    }
+
+    /// Keeps the session of a closed client while code runs under its nodes, and then closes it (`orphans/closed_session.rs`).
+    async fn outlast_client(&self, nodes: ClosedSession, last: &Arc<Link>) {
+        // Go on over a new link. Tasks that still have the old one must fail, or a member would join its group again.
+        let mut link = last.clone();
+        link.cut();
+        let (mut backoff, mut is_exiting) =
+            (Backoff::new(link.session_timeout()), self.is_exiting.subscribe());
+        let mut is_over =
+            pin!(select(Box::pin(nodes.unused()), Box::pin(is_exiting.wait_for(|it| *it).map(drop))));
+        // Like any close, this one waits only briefly for the servers.
+        let mut is_late =
+            pin!(tokio::time::sleep(CLOSE_TIMEOUT).map(|()| self.set_closed()).then(|()| pending()));
+        loop {
+            let deleting = async {
+                nodes.delete_others(&link).await?;
+                self.set_closed();
+                nodes.delete_when_unused(&link).await
+            };
+            let next = tokio::select! {
+                biased;
+                _ = &mut is_over => break,
+                next = self.reconnect(&link, &mut backoff) => next,
+                never = deleting.then(|_until_the_next_link| pending()) => never,
+                never = &mut is_late => never,
+            };
+            let Some(next) = next else { return };
+            std::mem::replace(&mut link, next).cut();
+        }
+        match link.has_ended() {
+            true => close_when_reconnected(link.session_id(), self.reconnect(&link, &mut backoff)).await,
+            false => close(&link).await,
+        }
+    }
+
+    fn set_closed(&self) {
+        self.outage.set(false);
+        self.state.send_if_modified(|state| std::mem::replace(state, State::Closed) != State::Closed);
     }
 
     /// Waits until the link has ended. While its server is silent, the client is `Suspended` and calls wait.
@@ -249,6 +298,15 @@ impl Supervisor {
                 }
             }
         }
+    }
+}
+
+/// Waits briefly for a connection to send the close request. Otherwise the session's locks stay until it expires.
+async fn close_when_reconnected(session: i64, reconnecting: impl Future<Output = Option<Arc<Link>>>) {
+    match tokio::time::timeout(CLOSE_TIMEOUT, reconnecting).await {
+        Ok(Some(link)) => close(&link).await,
+        Ok(None) => {}
+        Err(_) => log_unconfirmed_close(session),
     }
 }
 

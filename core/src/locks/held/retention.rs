@@ -1,0 +1,137 @@
+//! Keeps the node of a lost lock until its code has ended. Telling code to stop does not stop it, and a stuck lock is better than
+//! two holders.
+//!
+//! A *block* is a `with` block, or a function that a recipe calls. A *bare* guard has none, so only its release shows that its
+//! code has ended. While the session lives:
+//!
+//! 1. After a lapse, the node is *retained* until all its guards are released.
+//! 2. After a planned stop, it stays until its blocks have ended, even if the client is closed meanwhile
+//!    (`session/orphans/closed_session.rs`). A bare guard gets only the grace period, because the program has stopped it.
+//! 3. `max_hold` ends both.
+//! 4. A retained mutex with a bare guard *yields* to the thread or task that acquired it, when that asks for the mutex again. The
+//!    old guard of a loop is often still in its variable then.
+//! 5. A node that stays for longer than the grace period warns once (`warnings.rs`).
+
+use std::sync::Arc;
+
+use super::HeldNode;
+use super::state::{Event, Phase, State};
+use crate::session::{Loss, TrackedNode, Waiting};
+
+/// Marks a block as running under a node, until this is dropped.
+pub(crate) struct Block(Arc<HeldNode>);
+
+impl Drop for Block {
+    fn drop(&mut self) {
+        self.0.state.lock().blocks -= 1;
+        self.0.changed.notify_waiters();
+    }
+}
+
+impl State {
+    /// Returns whether the node must stay for a block (steps 2 and 3).
+    fn is_needed_by_block(&self) -> bool {
+        self.blocks > 0 && self.cut_short.is_none()
+    }
+
+    /// Returns whether the node is lost, and must stay for its code (steps 1 to 3).
+    pub(super) fn is_kept(&self) -> bool {
+        self.phase == Phase::Retained
+            || matches!(self.phase, Phase::Resigning { .. }) && self.is_needed_by_block()
+    }
+}
+
+impl HeldNode {
+    /// Records that a block runs under the node. `runners` are the ids of the thread and task that run it.
+    pub(crate) fn open_block(self: &Arc<HeldNode>, runners: &[u64]) -> Block {
+        let mut state = self.state.lock();
+        // Forget which thread or task acquired the guard if a different one runs the block. A new acquire by the original
+        // requester then waits for that block like any other.
+        state.requester.take_if(|requester| !runners.contains(requester));
+        state.blocks += 1;
+        Block(self.clone())
+    }
+
+    pub(crate) fn has_block(&self) -> bool {
+        self.state.lock().blocks > 0
+    }
+
+    pub(super) fn was_acquired_by(&self, requester: u64) -> bool {
+        self.state.lock().requester == Some(requester)
+    }
+
+    /// Returns whether the lock was lost in a lapse, and its node stays for its guards (step 1).
+    pub(crate) fn is_retained(&self) -> bool {
+        self.phase() == Phase::Retained && !self.session.is_gone()
+    }
+
+    /// Returns whether the node is retained under a renewed lease, so that no other client can have the lock.
+    pub(crate) fn is_certainly_retained(&self) -> bool {
+        self.is_retained() && self.session.is_alive()
+    }
+
+    /// Waits until the node is neither held nor retained.
+    pub(crate) async fn retention_ended(&self) {
+        self.ended().await;
+        if self.is_retained() {
+            Box::pin(self.keep_while(|state| state.phase == Phase::Retained)).await;
+        }
+    }
+
+    /// Waits until the lost node need no longer stay for its code.
+    pub(super) async fn code_ended(&self) {
+        if self.is_kept() {
+            Box::pin(self.keep_while(State::is_kept)).await;
+        }
+    }
+
+    /// Renews the lease for as long as the condition holds and the session lives.
+    async fn keep_while(&self, condition: impl Fn(&State) -> bool) {
+        let mut renewal = Waiting::new(&self.session);
+        renewal.set_next_in_line();
+        tokio::select! {
+            biased;
+            () = self.until(|state| !condition(state)) => {}
+            () = self.session.gone() => {}
+        }
+    }
+
+    /// Records that a block under this node and its companions is closing the client.
+    pub(crate) fn end_with_close(self: &Arc<HeldNode>) {
+        self.with_companions().for_each(|node| node.state.lock().ends_with_close = true);
+    }
+
+    /// Returns whether the node must stay although its client is being closed (step 2).
+    pub(super) fn must_outlast_close(&self) -> bool {
+        let state = self.state.lock();
+        state.is_needed_by_block() && !state.ends_with_close
+    }
+
+    /// Waits until a node that has outlasted the close of its client may be deleted.
+    pub(super) async fn blocks_ended(self: Arc<HeldNode>) {
+        self.warn_of_retention();
+        self.until(|state| !state.is_needed_by_block()).await;
+    }
+
+    /// Records that the node no longer waits for its code, because `max_hold` has passed (step 3) or somebody has deleted it.
+    pub(super) fn cut_short(&self, why: Loss) {
+        self.apply(|state| {
+            state.cut_short.get_or_insert(why);
+            Some(if why == Loss::HeldTooLong { Event::Overdue } else { Event::Forfeit })
+        });
+        self.changed.notify_waiters();
+    }
+
+    /// Ends the retention of this mutex and its companions, unless a block runs under it (step 4).
+    pub(crate) fn yield_if_bare(self: &Arc<HeldNode>) {
+        if !self.has_block() {
+            self.end_retention(Event::Forfeit);
+        }
+    }
+
+    pub(super) fn end_retention(self: &Arc<HeldNode>, event: Event) {
+        if self.is_retained() {
+            self.with_companions().for_each(|node| _ = node.apply(|_| Some(event)));
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Deletes the nodes of a session that outlasts its client, because code still runs under some of them (`locks/held/retention.rs`).
+//!
+//! 1. The session ends for the program, as at any close. Its ephemeral nodes are noted first, including those whose creates have
+//!    no response yet (`link/ephemerals.rs`).
+//! 2. The supervisor resumes it on a new link. After a quorum sync, the nodes that no code needs are deleted, and the close returns.
+//! 3. Each other node is deleted when its code ends. After the last, or at the exit of the process, the session is closed.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use futures_util::future::{join_all, try_join_all};
+
+use crate::path::split;
+use crate::session::link::KnownNode;
+use crate::session::{Fault, Link, Session, TrackedNode};
+
+/// The number of nodes that are deleted at the same time, so that pings do not wait behind thousands.
+const MAX_CONCURRENT_DELETES: usize = 128;
+
+/// The nodes of a session whose client is closed.
+pub(in crate::session) struct ClosedSession {
+    in_use: Vec<Arc<dyn TrackedNode>>,
+    others: Vec<KnownNode>,
+}
+
+impl ClosedSession {
+    /// Notes the nodes of a session, if it must outlast its client (step 1). Call it before the session ends for the program.
+    pub(in crate::session) fn if_in_use(session: &Session) -> Option<ClosedSession> {
+        let mut in_use = session.lease_keeper.tracked_nodes();
+        in_use.extend(session.lost_nodes.tracked_nodes());
+        in_use.retain(|node| node.outlasts_close());
+        if in_use.is_empty() {
+            return None;
+        }
+        let paths: BTreeSet<&str> = in_use.iter().map(|node| &**node.node()).collect();
+        let mut others = session.ephemerals.known_nodes();
+        others.retain(|node| !paths.contains(&*node.path));
+        Some(ClosedSession { in_use, others })
+    }
+
+    /// Waits until no code needs any node.
+    pub(in crate::session) async fn unused(&self) {
+        join_all(self.in_use.iter().map(|node| node.clone().unused())).await;
+    }
+
+    /// Deletes the nodes that no code needs (step 2). Fails if the link ends.
+    pub(in crate::session) async fn delete_others(&self, link: &Link) -> Result<(), Fault> {
+        ignore_refusal(link.quorum_sync_once().await)?;
+        let mut listings = BTreeMap::new();
+        for nodes in self.others.chunks(MAX_CONCURRENT_DELETES) {
+            let mut paths = Vec::new();
+            for node in nodes {
+                paths.extend(find(link, node, &mut listings).await?);
+            }
+            paths.retain(|path| self.in_use.iter().all(|node| **node.node() != **path));
+            try_join_all(paths.iter().map(|path| delete_owned(link, path))).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes each remaining node when its code ends (step 3). Fails if the link ends.
+    pub(in crate::session) async fn delete_when_unused(&self, link: &Link) -> Result<(), Fault> {
+        let deletes = self.in_use.iter().map(|node| async move {
+            node.clone().unused().await;
+            delete_owned(link, node.node()).await
+        });
+        try_join_all(deletes).await.map(drop)
+    }
+}
+
+/// Returns the full paths that `node` may have. If its sequence number is unknown, this searches its directory. `listings`
+/// caches the sorted names, so that each directory is listed only once.
+async fn find<'a>(
+    link: &Link,
+    node: &'a KnownNode,
+    listings: &mut BTreeMap<&'a str, Vec<String>>,
+) -> Result<Vec<String>, Fault> {
+    if !node.lacks_sequence_number {
+        return Ok(vec![node.path.to_string()]);
+    }
+    let (directory, name_prefix) = split(&node.path);
+    if !listings.contains_key(directory) {
+        let listed = link.children(if directory.is_empty() { "/" } else { directory }).await;
+        let mut names = ignore_refusal(listed)?.unwrap_or_default();
+        names.sort_unstable();
+        listings.insert(directory, names);
+    }
+    let names = &listings[directory];
+    let from_prefix = names[names.partition_point(|name| name.as_str() < name_prefix)..].iter();
+    Ok(from_prefix
+        .take_while(|name| name.starts_with(name_prefix))
+        .map(|name| format!("{directory}/{name}"))
+        .collect())
+}
+
+/// Deletes a node if it belongs to the session of `link`.
+async fn delete_owned(link: &Link, path: &str) -> Result<(), Fault> {
+    if ignore_refusal(link.get(path).await)?.is_some_and(|entry| entry.owner == link.session_id()) {
+        ignore_refusal(link.delete(path).await)?;
+    }
+    Ok(())
+}
+
+/// Turns a refusal into `Ok(None)`. Refusals can be ignored here: the node is either gone already, or will go when its session
+/// expires.
+fn ignore_refusal<T>(outcome: Result<T, Fault>) -> Result<Option<T>, Fault> {
+    match outcome {
+        Err(Fault::Refused(_)) => Ok(None),
+        outcome => outcome.map(Some),
+    }
+}
