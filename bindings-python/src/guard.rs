@@ -4,7 +4,6 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use pyo3::prelude::*;
-use pyo3::types::PyTuple;
 use zkcoord::ErrorCode;
 
 use crate::callback;
@@ -186,16 +185,6 @@ impl Guard {
             drop(self.core.release().on_done(drop));
         }
     }
-}
-
-/// Calls a native method as a part of the code with these owners.
-#[pyfunction]
-pub(crate) fn within<'py>(
-    owners: Vec<u64>,
-    call: &Bound<'py, PyAny>,
-    arguments: Bound<'py, PyTuple>,
-) -> PyResult<Bound<'py, PyAny>> {
-    zkcoord::within(owners, || call.call1(arguments))
 }
 
 fn expected(version: i32) -> Option<i32> {

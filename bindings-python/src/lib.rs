@@ -102,6 +102,5 @@ fn add_functions(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(shutdown::closed_error_delay, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::drain, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::shut_down, module)?)?;
-    module.add_function(wrap_pyfunction!(guard::within, module)?)?;
     module.add_function(wrap_pyfunction!(stats::success_probability, module)?)
 }

@@ -12,7 +12,7 @@ from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord._runtime import cooperative
-from zkcoord._runtime.owner import as_caller, current_thread
+from zkcoord._runtime.owner import current_thread
 from zkcoord.errors import AcquireTimeout, WouldDeadlock
 
 
@@ -57,7 +57,7 @@ class Guard(GuardOperations):
         listener = self._listeners.add(functions.callback("fn", fn))
         # A third of the time between a loss and the next holder.
         patience = cast("ClientOperations", self._client).session_timeout / 8
-        as_caller(self._native.on_lost, cooperative.loss_callback(listener, patience))
+        self._native.on_lost(cooperative.loss_callback(listener, patience))
 
     def on_revoke(self, fn: Callable[[], object]) -> None:
         """Calls ``fn()`` once if another client asks for the lock. Otherwise as :meth:`on_lost`.

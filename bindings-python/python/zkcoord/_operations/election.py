@@ -9,7 +9,7 @@ from typing import Generic, Protocol, TypeVar
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.base import Recipe
 from zkcoord._runtime.listeners import Listener, Subscriptions
-from zkcoord._runtime.owner import as_caller, enclosing_functions
+from zkcoord._runtime.owner import enclosing_functions
 from zkcoord.contender import Contender
 from zkcoord.literals import Scheme
 
@@ -67,7 +67,7 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
     @property
     def is_leader(self) -> bool:
         """``True`` if this object certainly leads at this moment, in a call of :meth:`run`. Makes no request."""
-        return as_caller(self._native.is_leader)
+        return self._native.is_leader()
 
     def resign(self) -> bool:
         """Ends every :meth:`run` of this object. Makes no request, and may be called by any thread.

@@ -13,7 +13,7 @@ from zkcoord import _arguments, _zkcoord
 from zkcoord._interpreter.stack import is_outermost
 from zkcoord._operations.base import PublicObject, public_name
 from zkcoord._runtime.listeners import Listeners
-from zkcoord._runtime.owner import FunctionScope, as_caller, current_thread, enclosing_functions
+from zkcoord._runtime.owner import FunctionScope, enclosing_functions
 from zkcoord.errors import ForkedError
 
 _T = TypeVar("_T")
@@ -73,7 +73,7 @@ class GuardOperations(PublicObject):
     @property
     def is_held(self) -> bool:
         """``True`` if the lock is certainly held at this moment. Makes no request."""
-        return self._native.peek_held() or as_caller(self._native.is_held)
+        return self._native.is_held()
 
     def check(self) -> None:
         """Checks that the lock is certainly held at this moment. Makes no request.
@@ -88,8 +88,7 @@ class GuardOperations(PublicObject):
                 guard.check()
                 write(row, fence=guard.token)
         """
-        if not self._native.peek_held():
-            as_caller(self._native.check)
+        self._native.check()
 
     @property
     def lease_remaining(self) -> float:
@@ -107,7 +106,7 @@ class GuardOperations(PublicObject):
             if guard.lease_remaining > 2:
                 write_what_takes_a_second()
         """
-        return self._native.lease_remaining() or as_caller(self._native.lease_remaining)
+        return self._native.lease_remaining()
 
     def max_hold(self, limit: float | timedelta) -> None:
         """Gives the lock up when it has been held for ``limit`` seconds from now on, even if the program hangs.
@@ -150,25 +149,17 @@ class GuardOperations(PublicObject):
         self._start(self._native.start_function, can_stop)
         return self
 
-    def _start_block(self, entered_by: int, runner: int | None = None) -> None:
+    def _start_block(self, entered_by: int) -> None:
         if self._scope is None:
-            self._start(self._native.start_block, entered_by, runner)
+            self._start(self._native.start_block, entered_by)
         else:
             self.check()
 
-    def _open_block(self) -> None:
-        """Announces a block for which a close does not wait."""
-        self._scope = FunctionScope()
-        self._scope.enter()
-        self._native.open_block(self._scope.owner, current_thread())
-
-    def _start(
-        self, announce: Callable[[list[int], int, _T], None], argument: _T, runner: int | None = None
-    ) -> None:
+    def _start(self, announce: Callable[[list[int], int, _T], None], argument: _T) -> None:
         self.check()
         callers, self._scope = enclosing_functions(), FunctionScope()
         try:
-            self._scope.enter(runner)
+            self._scope.enter()
             announce(callers, self._scope.owner, argument)
         except BaseException:
             # No block will release it.
@@ -180,17 +171,17 @@ class GuardOperations(PublicObject):
         self, path: str, data: bytes | bytearray | memoryview, version: int, timeout: float | timedelta | None
     ) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.data(data), _arguments.version(version)
-        return as_caller(self._native.set_data, *checked, _arguments.timeout(timeout))
+        return self._native.set_data(*checked, _arguments.timeout(timeout))
 
     def _create(
         self, path: str, data: bytes | bytearray | memoryview, timeout: float | timedelta | None
     ) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.data(data)
-        return as_caller(self._native.create, *checked, _arguments.timeout(timeout))
+        return self._native.create(*checked, _arguments.timeout(timeout))
 
     def _delete(self, path: str, version: int, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         checked = _arguments.text("path", path), _arguments.version(version)
-        return as_caller(self._native.delete, *checked, _arguments.timeout(timeout))
+        return self._native.delete(*checked, _arguments.timeout(timeout))
 
     def _release(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.release(_arguments.timeout(timeout))
@@ -248,12 +239,12 @@ class LostOperations(PublicObject):
         Raises:
             ForkedError: This process is a child of the one that acquired the lock.
         """
-        return not self._native.peek_held() and as_caller(self._native.is_lost)
+        return self._native.is_lost()
 
     def _wait(self, timeout: float | timedelta | None) -> _zkcoord.Op[None] | None:
         """Returns ``None`` if there is nothing to wait for."""
         limit = _arguments.timeout(timeout)
-        return None if limit == 0 or self.is_set() else as_caller(self._native.wait_lost, limit)
+        return None if limit == 0 or self.is_set() else self._native.wait_lost(limit)
 
     def __repr__(self) -> str:
         return f"<{public_name(self)} {self._native.node} {'set' if self._native.peek_lost() else 'unset'}>"

@@ -6,16 +6,11 @@ import itertools
 import sys
 import threading
 import weakref
-from collections.abc import Callable
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, TypeVar
-
-from zkcoord import _zkcoord
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
-
-_T = TypeVar("_T")
 
 # Below 2^63, where the numbers of threads begin.
 _numbers = itertools.count(1)
@@ -59,12 +54,6 @@ def running_loop() -> AbstractEventLoop | None:
     return get() if get else None
 
 
-def _current_runner() -> int:
-    """Returns the number of the task that runs this code, or else that of its greenlet or thread."""
-    task = running_loop() and sys.modules["asyncio"].current_task()
-    return number_of(task) if task else current_thread()
-
-
 _scopes: ContextVar[tuple[FunctionScope, ...]] = ContextVar("zkcoord functions", default=())
 
 
@@ -73,27 +62,15 @@ def enclosing_functions() -> list[int]:
     return [scope.owner for scope in _scopes.get()]
 
 
-def as_caller(call: Callable[..., _T], *arguments: object) -> _T:
-    """Makes a native call that may see or listen for a loss, and tells the core which code makes it.
-
-    A block counts only if this thread or task has entered it. One that has inherited its context may be a health check.
-    """
-    runner = _current_runner()
-    owners = [scope.owner for scope in _scopes.get() if scope._runner == runner]
-    return _zkcoord.within([*owners, runner], call, arguments)
-
-
 class FunctionScope:
     """Marks the code of one call of a function, or of one block, for :func:`enclosing_functions`."""
 
     def __init__(self) -> None:
         self.owner = next(_numbers)
-        self._runner = 0
         self._has_ended = False
 
-    def enter(self, runner: int | None = None) -> None:
-        """Begins the scope in the current context. ``runner`` is the running task's number, if the caller knows it."""
-        self._runner = runner or _current_runner()
+    def enter(self) -> None:
+        """Begins the scope in the current context."""
         _scopes.set((*[scope for scope in _scopes.get() if not scope._has_ended], self))
 
     def exit(self) -> None:

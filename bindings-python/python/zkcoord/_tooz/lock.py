@@ -7,7 +7,7 @@ import threading
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple, Self
+from typing import NamedTuple
 
 from tooz import coordination, locking, utils
 
@@ -49,13 +49,6 @@ class Lock(locking.Lock):
                 self._holds.append(_Hold(threading.get_ident(), guard))
                 self._held.add(self)
         return guard is not None
-
-    def __enter__(self, blocking: bool = True, shared: bool = False, timeout: int | None = None) -> Self:
-        super().__enter__(blocking, shared, timeout)
-        # If another thread's is_still_owner() finds the lock lost, other clients must still wait for this block.
-        if (hold := self._hold()) is not None:
-            hold.guard._open_block()
-        return self
 
     def _acquire(self, shared: bool, timeout: float | None) -> zkcoord.Guard | None:
         client = self._client()

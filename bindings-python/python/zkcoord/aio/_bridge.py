@@ -24,7 +24,6 @@ from functools import partial
 from typing import ParamSpec, TypeVar
 
 from zkcoord import _zkcoord
-from zkcoord._runtime.owner import as_caller
 from zkcoord.errors import ClosedError, ZkcoordError
 
 _T = TypeVar("_T")
@@ -69,7 +68,7 @@ class LossListener:
 
     def __init__(self, guard: _zkcoord.Guard, fn: Callable[[], object]) -> None:
         self._completions = _loop_completions()
-        self._handler: _zkcoord.LossHandler | None = as_caller(guard.loss_handler)
+        self._handler: _zkcoord.LossHandler | None = guard.loss_handler()
         self._operation = guard.wait_lost(None)
         self._fn: Callable[[], object] | None = fn
         done = asyncio.get_running_loop().create_future()

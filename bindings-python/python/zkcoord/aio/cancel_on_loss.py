@@ -10,7 +10,6 @@ from typing import Any
 
 from zkcoord import _zkcoord
 from zkcoord._interpreter.task_groups import correct_cancellations
-from zkcoord._runtime.owner import as_caller
 from zkcoord.aio._bridge import LossListener
 from zkcoord.aio._owner import current_task
 from zkcoord.errors import ZkcoordError
@@ -43,7 +42,7 @@ class CancelOnLoss:
     async def __aenter__(self) -> None:
         if self._task is not None:
             raise RuntimeError("cancel_on_loss() is for one block; call it again for another one")
-        as_caller(self._native.check)
+        self._native.check()
         self._task = current_task()
         self._cancelled_before = self._task.cancelling()
         self._listener = LossListener(self._native, partial(self._cancel, self._task))

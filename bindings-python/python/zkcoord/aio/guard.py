@@ -138,8 +138,7 @@ class Guard(GuardOperations):
         self._finalize()
 
     async def __aenter__(self) -> Self:
-        task = owner()
-        self._start_block(task, runner=task)
+        self._start_block(owner())
         return self
 
     async def __aexit__(self, kind: object = None, *_: object) -> None:
