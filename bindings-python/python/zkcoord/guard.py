@@ -20,7 +20,7 @@ class Guard(GuardOperations):
     """A guard, which holds a lock until it is released or lost. Made by ``lock.acquire()``.
 
     It is released at the end of its ``with`` block. Entering the block raises :class:`~zkcoord.LockLost` if the lock is
-    no longer held.
+    no longer held. Leaving it raises the ``LockLost`` of :meth:`release`, unless the block has raised an exception.
 
     A lock is lost if its session ends, or if another program deletes its node. It is also lost if the servers have not
     confirmed the session for too long, and the program checks the guard or listens for its loss before they do. So a
@@ -129,13 +129,15 @@ class Guard(GuardOperations):
     def release(self, timeout: float | timedelta | None = None) -> None:
         """Releases the lock and waits until the servers confirm it. May be called again.
 
-        Returns at once if a loss was seen: its node is deleted in the background. Likewise, it stops waiting when
-        the lease ends.
+        Release a lost guard too: after an outage that the session has survived, its lock stays until then. The call
+        stops waiting when the lease ends, and the node is then deleted in the background.
 
         Args:
             timeout: The seconds to wait for the servers. ``None``: no limit.
 
         Raises:
+            LockLost: Another client can have had the lock, and no check or listener has reported that: the session has
+                expired, the node was deleted, or ``max_hold`` has passed. The guard is released all the same.
             AcquireTimeout: The servers have not confirmed it in time. Releasing continues in the background.
             WouldDeadlock: It was called from a callback of zkcoord. The lock is still held.
             ForkedError: This process is a child of the one that acquired the lock.

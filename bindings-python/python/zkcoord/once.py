@@ -271,5 +271,8 @@ class Turn(TurnOperations[Guard]):
             if self._note_end(kind, exception):
                 with reporting_success(kind):
                     self._native.succeed(None).wait()
+        except BaseException as error:
+            kind = type(error)  # the release must not hide it
+            raise
         finally:
             self.guard.__exit__(kind)

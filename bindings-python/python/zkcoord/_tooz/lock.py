@@ -3,6 +3,7 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -87,10 +88,16 @@ class Lock(locking.Lock):
             if not self._holds:
                 self._held.discard(self)
         with translated():
-            # `with lock` discards the result, so it must not suppress the warning of a loss.
+            # Not `is_held`, after which the release would not report a loss.
             was_held = hold.guard._native.peek_held()
-            # If no server answers, the lock is lost before the session timeout has passed, and this returns.
-            hold.guard.release()
+            try:
+                # If no server answers, the lock is lost before the session timeout has passed, and this returns.
+                hold.guard.release()
+            except zkcoord.LockLost as lost:
+                # tooz allows no exception here, and `with lock` discards the result.
+                with suppress(OSError, ValueError):  # a closed stream
+                    print(f"zkcoord: {lost}", file=sys.stderr)
+                return False
         return was_held
 
     def _hold(self) -> _Hold | None:

@@ -150,5 +150,8 @@ class Turn(TurnOperations[Guard]):
             if self._note_end(kind, exception):
                 with reporting_success(kind):
                     await result_of(self._native.succeed(None))
+        except BaseException as error:
+            kind = type(error)  # the release must not hide it
+            raise
         finally:
             await self.guard.__aexit__(kind)
