@@ -3,13 +3,11 @@
 import os
 import signal
 import subprocess
-import sys
-from collections.abc import Iterator
-from contextlib import suppress
 from itertools import product
 
 import pytest
 from conftest import FULL, TIMEOUT, Sandbox, eventually
+from process_trees import COMMANDS, is_held, pids_fixture, python, shell, started  # noqa: F401
 from zkcoord import Client
 from zkcoord_command import (
     SHORT_SESSION,
@@ -26,39 +24,10 @@ from zkcoord_testkit import Kit
 
 pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
 
-COMMANDS = [["lock", "/a"], ["elect", "/a"], ["once", "--key", "k", "/a"]]
 # A script that starts the program, and is ended by a signal at once. Its exit code is 137.
 CRASHES = '"$@" 2>&- & kill -KILL $$'
 # The same, and the program survives the SIGTERM of `elect`, also before it has set its handlers.
 CRASHES_STUBBORN = f'trap "" TERM; {CRASHES}'
-
-
-def shell(script: str, program: list[str] = SIGNAL_PRINTER) -> list[str]:
-    """Returns a command in which ``"$@"`` is the program."""
-    return ["--", "sh", "-c", script, "sh", *program]
-
-
-def python(program: str) -> list[str]:
-    return [sys.executable, "-u", "-c", f"import ctypes, os, signal, threading\n{program}"]
-
-
-@pytest.fixture
-def pids() -> Iterator[list[int]]:
-    """Processes to kill if the test leaves them."""
-    started: list[int] = []
-    yield started
-    for pid in filter(is_running, started):
-        with suppress(ProcessLookupError):
-            os.kill(pid, signal.SIGKILL)
-
-
-def started(running: Running, pids: list[int]) -> int:
-    pids.append(int(running.line()))
-    return pids[-1]
-
-
-def is_held(client: Client) -> bool:
-    return any(found.holder for found in client.inspect_all("/a", recursive=True))
 
 
 @pytest.mark.parametrize("command", COMMANDS, ids=lambda command: command[0])
@@ -174,15 +143,15 @@ def test_no_process_works_on_while_zkcoord_is_stopped(sandbox: Sandbox, pids: li
     assert running.line() == "SIGUSR1"
 
 
-def test_a_process_that_has_left_the_group_is_not_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
+def test_a_process_that_has_left_the_session_is_not_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
     running = Running(sandbox, "lock", "/a", *shell(f"setsid {CRASHES}"))
     daemon = started(running, pids)
     assert running.process.wait(TIMEOUT) == 137
     assert is_running(daemon)
 
 
-# Leaves a child in the group, moves to another group, and never collects the child.
-NEGLECTS_ITS_CHILD = "if os.fork(): os.setpgid(0, 0); print(os.getpid()); signal.pause()\n"
+# Leaves a child in the group, moves to another session, and never collects the child.
+NEGLECTS_ITS_CHILD = "if os.fork(): os.setsid(); print(os.getpid()); signal.pause()\n"
 
 
 def test_a_zombie_that_nobody_collects_is_not_waited_for(sandbox: Sandbox, pids: list[int]) -> None:
