@@ -66,7 +66,7 @@ class LockedCommand:
         self._supervisor = Supervisor(out, client, given.grace, is_quiet=given.quiet, is_service=is_service)
 
     def run(self, guard: Guard, max_hold: float | None = None) -> Ended:
-        """Runs the command until its process group is gone, the lock is about to be lost, or ``max_hold`` is over.
+        """Runs the command until its processes are gone, the lock is about to be lost, or ``max_hold`` is over.
 
         Raises:
             CannotRun: It could not be started.

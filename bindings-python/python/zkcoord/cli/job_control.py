@@ -108,6 +108,7 @@ class JobControl:
             self._prefers_command = True
             return True
         group.signal(signal.SIGSTOP)  # for processes that ignore Ctrl-Z
+        group.others.suspend()
         self._terminal.pass_foreground(group.id, self._own_group)
         # The shell waits for the calling script and the whole pipeline, so they need the terminal's signal too.
         was_missed = self._own_stop is None and (wants_terminal or foreground == group.id)
@@ -119,16 +120,28 @@ class JobControl:
         self._read_reports(group)
         self._own_stop = self._reported_stop = self._stopping_since = None
         self._offer_foreground(group.id)
+        group.others.resume()
         group.signal(signal.SIGCONT)
 
-    def finish(self, group: ProcessGroup) -> None:
-        """Performs step 4, takes the foreground back, and continues the processes that have stopped for lack of it."""
+    def ending_keys(self, group: ProcessGroup) -> set[int]:
+        """Returns the signals of the keys because of which the command has ended (step 4)."""
         self._read_reports(group)
+        keys = set()
         for key, since in self._pressed.items():
             reports_key = group.code == exit_codes.of_signal(key) and not self._is_shell
             if group.code == -key or reports_key or not since.was_read():
-                self.was_interrupted = True
-                keyboard.relay_at_exit(key)
+                keys.add(key)
+        return keys
+
+    def take_foreground(self, group: ProcessGroup) -> None:
+        """Takes the foreground from a group that is gone, where keys would reach nobody."""
+        self._terminal.pass_foreground(group.id, self._own_group)
+
+    def finish(self, group: ProcessGroup) -> None:
+        """Performs step 4, takes the foreground back, and continues the processes that have stopped for lack of it."""
+        for key in self.ending_keys(group):
+            self.was_interrupted = True
+            keyboard.relay_at_exit(key)
         has_foreground = self._terminal.pass_foreground(group.id, self._own_group)
         if has_foreground and _TERMINAL_ACCESS.intersection(self._wakeups.wait(0)):
             os.killpg(self._own_group, signal.SIGCONT)

@@ -3,16 +3,30 @@
 from __future__ import annotations
 
 import ctypes
-import glob
 import os
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+
+from zkcoord.cli.descendants import RUN_ID_VARIABLE, Descendants, processes
 
 JOB_CONTROL_STOPS: tuple[int, ...] = (signal.SIGTSTP, signal.SIGTTIN, signal.SIGTTOU)
 _PR_SET_CHILD_SUBREAPER = 36  # linux/prctl.h
+
+
+def _has_child(group: int | None = None) -> bool:
+    """Returns whether this process has a child in that group, or any child."""
+    try:
+        os.waitid(os.P_ALL if group is None else os.P_PGID, group or 0, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return False
+    return True
+
+
+# As after `helper & exec zkcoord`, or `zkcoord > >(tee log)`. This is checked before we start any helper ourselves.
+_HAS_INHERITED_CHILDREN = sys.platform == "linux" and _has_child()
 
 
 class ProcessGroup:
@@ -25,6 +39,7 @@ class ProcessGroup:
 
     Attributes:
         id: The id of the group, which is the process id of the command.
+        others: The descendants of the command in other groups.
     """
 
     def __init__(
@@ -36,6 +51,8 @@ class ProcessGroup:
             command, env=environment, process_group=0, close_fds=False, preexec_fn=prepare
         )
         self.id: int = self._leader.pid
+        run_id = environment.get(RUN_ID_VARIABLE, "") if _HAS_INHERITED_CHILDREN else None
+        self.others: Descendants = Descendants(self.id, os.getsid(0), run_id)
 
     @property
     def code(self) -> int | None:
@@ -44,8 +61,20 @@ class ProcessGroup:
 
     def signal(self, number: int) -> None:
         """Sends a signal to all processes of the group that this user may signal."""
-        with suppress(ProcessLookupError, PermissionError):
-            os.killpg(self.id, number)
+        if self.others.group is not None:
+            with suppress(ProcessLookupError, PermissionError):
+                os.killpg(self.id, number)
+
+    def signal_all(self, number: int) -> None:
+        """Sends a signal to the group and to the descendants in other groups."""
+        self.others.find()  # while their parents live
+        self.signal(number)
+        self.others.signal(number)
+
+    def kill_all(self) -> None:
+        """Sends SIGKILL to the group and to the descendants in other groups."""
+        self.signal(signal.SIGKILL)
+        self.others.kill()
 
     def leader_ignores(self, number: int) -> bool:
         """Returns whether the command ignores a signal. ``False`` if it has ended, or if there is no ``/proc``."""
@@ -68,18 +97,10 @@ class ProcessGroup:
 
     def is_gone(self) -> bool:
         """Returns whether the command has ended, and no process of its group can run any more."""
-        if self.code is None or self._has_our_child():
-            return False
-        try:
-            os.killpg(self.id, 0)
-        except ProcessLookupError:
-            return True
-        except PermissionError:
-            pass  # the processes belong to another user
-        # Zombies stay in the group for as long as their parent does not collect them. The second look finds a process
-        # that was started during the first.
-        members = dict(_members(self.id))
-        return bool(members) and not any(members.values()) and members == dict(_members(self.id))
+        # The descendants in other groups may run for so long that a stranger gets the group's id.
+        if self.others.group is not None and self._is_empty():
+            self.others.group = None
+        return self.others.group is None
 
     def stop_signal(self) -> int | None:
         """Returns the signal by which job control has stopped the command or, after its end, what it has left."""
@@ -90,12 +111,19 @@ class ProcessGroup:
             return None
         return stopped.si_status if stopped and stopped.si_status in JOB_CONTROL_STOPS else None
 
-    def _has_our_child(self) -> bool:
-        try:
-            os.waitid(os.P_PGID, self.id, os.WEXITED | os.WNOHANG | os.WNOWAIT)
-        except ChildProcessError:
+    def _is_empty(self) -> bool:
+        if self.code is None or _has_child(self.id):
             return False
-        return True
+        try:
+            os.killpg(self.id, 0)
+        except ProcessLookupError:
+            return True
+        except PermissionError:
+            pass  # the processes belong to another user
+        # Zombies stay in the group for as long as their parent does not collect them. The second look finds a process
+        # that was started during the first.
+        members = _members(self.id)
+        return bool(members) and not any(members.values()) and members == _members(self.id)
 
 
 def _adopt_orphans() -> None:
@@ -107,13 +135,6 @@ def _adopt_orphans() -> None:
         ctypes.CDLL(None).prctl(_PR_SET_CHILD_SUBREAPER, *map(ctypes.c_ulong, (1, 0, 0, 0)))
 
 
-def _members(group: int) -> Iterator[tuple[str, bool]]:
-    """Yields the processes of a group that ``/proc`` shows, and for each whether it can still run."""
-    # Without pathlib, which is slow to import.
-    for process in glob.glob("[0-9]*", root_dir="/proc"):
-        with suppress(OSError), open(f"/proc/{process}/stat", "rb") as stat:  # it may have been collected
-            # The fields from the third on, see proc_pid_stat(5). The second is a name, which may contain anything.
-            fields = stat.read().rpartition(b")")[2].split()
-            if fields and int(fields[2]) == group:
-                # A process whose first thread has ended is shown as a zombie while its other threads work.
-                yield process, fields[0] != b"Z" or int(fields[17]) > 1
+def _members(group: int) -> dict[int, bool]:
+    """Returns the processes of a group that ``/proc`` shows, and for each whether it can still run."""
+    return {each.id: each.can_run for each in processes() if each.group == group}

@@ -12,6 +12,9 @@
 6. After a signal or a loss, all of this goes on until the whole group is gone. A command that ends undisturbed has
    finished its work: what it leaves in the background, such as a daemon, continues without the lock.
 7. After ``max_hold``, the group is ended as in 5. Unlike ``guard.max_hold``, that keeps the lock until it is gone.
+8. On Linux, whatever ends or suspends the group also applies to the command's descendants in other groups
+   (``descendants.py``), and step 6 waits for them. Any other signal reaches them only once it has ended the command:
+   a service that reloads on SIGHUP may keep its workers in other groups to shield them.
 """
 
 from __future__ import annotations
@@ -28,10 +31,11 @@ from dataclasses import dataclass
 
 from zkcoord.cli import exit_codes, program
 from zkcoord.cli.console import Console
+from zkcoord.cli.descendants import RUN_ID_VARIABLE
 from zkcoord.cli.job_control import JobControl
 from zkcoord.cli.process_group import ProcessGroup
 from zkcoord.cli.terminal import Terminal
-from zkcoord.cli.wakeups import Wakeups
+from zkcoord.cli.wakeups import ENDING, Wakeups
 from zkcoord.cli.watchdog import Watchdog
 from zkcoord.client import Client
 from zkcoord.errors import InvalidArgument, LockLost
@@ -104,24 +108,25 @@ class Supervisor:
     def run(
         self, guard: Guard, command: list[str], environment: Mapping[str, str], max_hold: float | None
     ) -> Ended:
-        """Runs the command until it has ended, and after a signal or a loss until its whole process group is gone.
+        """Runs the command until it has ended, and after a signal or a loss until its descendants are gone too.
 
         Raises:
             CannotRun: The command could not be started.
         """
+        environment = {**environment, RUN_ID_VARIABLE: os.urandom(8).hex()}
         with ExitStack() as opened:
             reports = opened.enter_context(_Reports(self._out))
             try:
                 opened.callback((wakeups := Wakeups(guard)).close)
                 opened.callback((terminal := Terminal()).close)
                 opened.callback((job := JobControl(terminal, wakeups)).close)
-                group = _start(command, environment, job, opened)
+                group, watchdog = _start(command, environment, job, opened)
             except OSError as error:
                 raise program.failure(command[0], error) from error
             after_exception = opened.enter_context(ExitStack())
-            after_exception.callback(group.signal, signal.SIGKILL)
+            after_exception.callback(group.kill_all)
             supervised = _SupervisedCommand(group, guard, job, reports, self._rules, max_hold)
-            code = supervised.wait(wakeups)
+            code = supervised.wait(wakeups, watchdog)
             after_exception.pop_all()
             job.finish(group)
         lost = guard.lost.is_set()
@@ -136,12 +141,12 @@ class Supervisor:
 
 def _start(
     command: list[str], environment: Mapping[str, str], job: JobControl, opened: ExitStack
-) -> ProcessGroup:
+) -> tuple[ProcessGroup, Watchdog]:
     """Starts the command under a watchdog, which ends with ``opened``."""
     try:
         # A watchdog knows one group, so each attempt has its own.
         with ExitStack() as attempt:
-            attempt.callback((watchdog := Watchdog()).stop)
+            attempt.callback((watchdog := Watchdog(environment[RUN_ID_VARIABLE])).stop)
 
             def prepare() -> None:
                 watchdog.guard_own_group()
@@ -149,7 +154,7 @@ def _start(
 
             group = ProcessGroup(command, environment, prepare)
             opened.push(attempt.pop_all())
-            return group
+            return group, watchdog
     except OSError as error:
         job.undo_prepare()
         if error.errno != errno.ENOEXEC or (script := program.through_shell(command)) is None:
@@ -197,13 +202,15 @@ class _SupervisedCommand:
         self._hold_end = _now() + (max_hold or math.inf)
         self._terminated: float | None = None
         self._got_sigterm = False
+        self._sent_to_group_only: set[int] = set()
         self._was_disturbed = False
+        self._report_at = math.inf
         self._killed = False
         self.was_terminated = False
         self.was_cut_short = False
 
-    def wait(self, wakeups: Wakeups) -> int:
-        """Supervises the group (step 6). Returns the exit code of the command, or a negative signal number."""
+    def wait(self, wakeups: Wakeups, watchdog: Watchdog) -> int:
+        """Performs step 6. Returns the exit code of the command, or a negative signal number."""
         while (code := self._group.code) is None:
             self._supervise(wakeups, longest=self._job.pause)
         self._check_lease()
@@ -211,16 +218,30 @@ class _SupervisedCommand:
         is_signalled = code < 0 or code in map(exit_codes.of_signal, _WAKING)
         if not (is_signalled or self._was_disturbed):
             return code
+        for number in self._sent_to_group_only | self._job.ending_keys(self._group):
+            if code in (-number, exit_codes.of_signal(number)):
+                self._send_to_others(number)
         if is_signalled and self._rules.is_service and not self._got_sigterm:
             self._send(signal.SIGTERM)
-        report_at = None if self._rules.is_quiet else _now() + _REPORT_AFTER
+        if not self._rules.is_quiet:
+            self._report_at = _now() + _REPORT_AFTER
         while not self._group.is_gone():
-            if report_at is not None and _now() > report_at:
-                report_at = None
-                text = f"the command has ended; waiting for the rest of its process group {self._group.id}"
-                self._out.event("outlived", text, group=self._group.id)
-            self._supervise(wakeups, longest=_POLL)
+            self._linger(wakeups, self._group.id)
+        watchdog.forget_group()
+        # An exit code alone does not count here: a shell with background jobs may exit with its last command's 130.
+        if code < 0 or self._was_disturbed:
+            self._job.take_foreground(self._group)
+            while groups := self._group.others.remaining_groups():
+                self._linger(wakeups, min(groups))
         return code
+
+    def _linger(self, wakeups: Wakeups, group: int) -> None:
+        """Supervises for a moment what has outlived the command, and names one of its groups if that takes long."""
+        if _now() > self._report_at:
+            self._report_at = math.inf
+            text = f"the command has ended; waiting for the rest of its process group {group}"
+            self._out.event("outlived", text, group=group)
+        self._supervise(wakeups, longest=_POLL)
 
     def _supervise(self, wakeups: Wakeups, longest: float | None) -> None:
         """Waits for the next event, for at most ``longest`` seconds, and handles it."""
@@ -238,9 +259,21 @@ class _SupervisedCommand:
     def _send(self, number: int) -> None:
         self._got_sigterm |= number == signal.SIGTERM
         self._was_disturbed |= number not in _HARMLESS
-        self._group.signal(number)
+        if number in ENDING or (self._group.code is not None and number not in _HARMLESS):
+            send = self._group.signal_all
+        else:
+            send = self._group.signal
+            self._sent_to_group_only.add(number)
+        send(number)
         if number in _WAKING:
-            self._group.signal(signal.SIGCONT)
+            send(signal.SIGCONT)
+
+    def _send_to_others(self, number: int) -> None:
+        """Passes on a signal that has ended the command, and that only its group has got (step 8)."""
+        self._was_disturbed = True
+        self._group.others.signal(number)
+        if number in _WAKING:
+            self._group.others.signal(signal.SIGCONT)
 
     def _check_lease(self) -> float | None:
         """Performs steps 3 to 5, and 7. Returns the seconds after which to check again."""
@@ -262,14 +295,14 @@ class _SupervisedCommand:
             self.was_cut_short |= is_over or self._group.code is not None
             self._report_danger(is_over)
             # A group that was stopped until it is too late must not run again, not even for a moment.
-            (self._send if now < kill_at else self._group.signal)(signal.SIGTERM)
+            (self._send if now < kill_at else self._group.signal_all)(signal.SIGTERM)
         if lost or is_over:
             kill_at = min(kill_at, self._terminated + self._rules.grace)
         if now < kill_at:
             return kill_at - now
         if not self._killed:
             self._killed = self.was_cut_short = True
-            self._group.signal(signal.SIGKILL)
+            self._group.kill_all()
             self._out.event("killed", "the command gets SIGKILL")
         return None
 

@@ -26,7 +26,7 @@ _FORWARDED = (
     signal.SIGCONT,
 )
 # Signals that ask the command to end. SIGHUP and the others may mean anything to it.
-_ENDING = (signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
+ENDING = (signal.SIGINT, signal.SIGQUIT, signal.SIGTERM)
 # The wake-up for the loss of the lock, among the numbers of signals.
 _LOSS = b"\0"
 # The seconds within which the handler of SIGCONT runs after a stop. Another thread may receive the signal.
@@ -69,7 +69,7 @@ class Wakeups:
             selector.select(None if seconds is None else min(seconds, 86_400))
         with suppress(BlockingIOError):
             received = self._reader.recv(256)
-            self.asked_to_end |= any(number in _ENDING for number in received)
+            self.asked_to_end |= any(number in ENDING for number in received)
             return [number for number in received if number in _FORWARDED]
         return []
 

@@ -1,24 +1,44 @@
-"""A watchdog, which kills a process group if this process ends unexpectedly."""
+"""A watchdog, which kills a command and its descendants if this process ends unexpectedly."""
 
 from __future__ import annotations
 
 import os
 import subprocess
+import sys
+from contextlib import suppress
 
-# The first line on stdin is the group. If stdin closes, this process has ended in some way.
+from zkcoord.cli import descendants
+
+# The last line on stdin is the group, or empty once that is gone. If stdin closes, this process has ended in some way.
+# Until the descendants in other groups are killed, the group is only stopped, so that it still leads to its children.
+# The stop waits briefly until this process has exited: the kernel sends SIGHUP to a stopped group that is orphaned.
 _SCRIPT = """
 trap '' INT TERM HUP QUIT
 read -r group || exit 0
-read -r nothing || kill -s KILL -- "-$group"
+while read -r line; do group=$line; done
+signal() { [ -z "$group" ] || kill -s "$1" -- "-$group"; }
+is_exiting() { read -r _ _ _ parent _ < /proc/self/stat && [ "$parent" = "$PPID" ]; }
+tries=1000
+while [ $((tries -= 1)) != 0 ] && is_exiting; do :; done
+signal STOP
+[ -z "$python" ] || "$python" -I -S "$killer" "$@" "$group"
+signal KILL
 """
 
 
 class Watchdog:
-    """A small shell that watches this process. Make it before the command whose group it is to kill."""
+    """A small shell that watches this process. Make it before the command whose group it is to kill.
 
-    def __init__(self) -> None:
+    Args:
+        run_id: The command's ``ZKCOORD_RUN_ID``.
+    """
+
+    def __init__(self, run_id: str) -> None:
+        # These are not arguments, or `pkill -f python` would kill the watchdog along with this process.
+        paths = {"python": sys.executable if sys.platform == "linux" else "", "killer": descendants.__file__}
         self._shell = subprocess.Popen(
-            ["/bin/sh", "-c", _SCRIPT, "zkcoord-watchdog"],
+            ["/bin/sh", "-c", _SCRIPT, "zkcoord-watchdog", str(os.getsid(0)), run_id],
+            env={**os.environ, **paths},
             stdin=subprocess.PIPE,
             stdout=subprocess.DEVNULL,
             stderr=subprocess.DEVNULL,
@@ -33,6 +53,12 @@ class Watchdog:
         """
         assert self._shell.stdin is not None
         os.write(self._shell.stdin.fileno(), b"%d\n" % os.getpgrp())
+
+    def forget_group(self) -> None:
+        """Reports that the group is gone, so that a later one with the same id is not killed."""
+        assert self._shell.stdin is not None
+        with suppress(BrokenPipeError):  # it was killed
+            os.write(self._shell.stdin.fileno(), b"\n")
 
     def stop(self) -> None:
         """Ends the watchdog without killing the group."""

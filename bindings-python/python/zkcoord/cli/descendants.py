@@ -1,0 +1,169 @@
+"""The descendants of a command that have left its process group, as timeout(1) does. Only Linux shows them.
+
+1. The members of the command's group are its descendants, and so are the children of any descendant.
+2. An orphan has lost that link. The supervisor adopts it, and recognizes it as its own child.
+3. A supervisor that has inherited children also adopts their orphans, and the watchdog adopts none. These two
+   recognize an orphan by ``ZKCOORD_RUN_ID`` in its environment, or because they have found it before.
+4. A process in another session is a daemon, and is left alone.
+
+The watchdog runs this file as a script, so it imports only the standard library.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import NamedTuple
+
+RUN_ID_VARIABLE = "ZKCOORD_RUN_ID"
+# A process that has got SIGKILL or SIGSTOP cannot fork, but that of another user may do so for ever.
+_MAX_ROUNDS = 100
+
+
+class Process(NamedTuple):
+    """A process, as ``/proc`` has shown it."""
+
+    id: int
+    parent: int
+    group: int
+    session: int
+    start_time: int
+    is_stopped: bool
+    can_run: bool
+
+    @property
+    def identity(self) -> tuple[int, int]:
+        """A key that differs from that of a later process with the same id."""
+        return self.id, self.start_time
+
+
+class Descendants:
+    """Finds and signals the descendants of a command outside its process group.
+
+    Args:
+        group: The command's group.
+        session: The command's session.
+        run_id: The value of ``ZKCOORD_RUN_ID`` by which to recognize orphans (step 3). ``None`` for step 2.
+
+    Attributes:
+        group: Set it to ``None`` once the group is gone, because its id may be reused.
+    """
+
+    def __init__(self, group: int | None, session: int, run_id: str | None) -> None:
+        self.group: int | None = group
+        self._session = session
+        self._run_id = run_id
+        self._known: set[tuple[int, int]] = set()
+        self._suspended: set[tuple[int, int]] = set()
+
+    def find(self) -> list[Process]:
+        """Returns the descendants, including zombies, and remembers them in case they become orphans."""
+        return self._select(list(processes()))
+
+    def remaining_groups(self) -> set[int]:
+        """Returns the groups in which a descendant may still run."""
+        # A zombie of ours may have forked after /proc was listed. It counts until it is collected.
+        return {each.group for each in self.find() if each.can_run or each.parent == os.getpid()}
+
+    def signal(self, number: int) -> list[Process]:
+        """Sends a signal to the descendants that this user may signal. Returns all, as they were before it."""
+        everyone = list(processes())
+        found = self._select(everyone)
+        # A signal to a group also reaches a child that is being forked, but a group may have other members.
+        # kill() gives the ids 0 and 1 another meaning than that of a group.
+        shared = {0, 1, *(each.group for each in set(everyone).difference(found))}
+        for target in {each.id if each.group in shared else -each.group for each in found}:
+            _send(target, number)
+        return found
+
+    def kill(self) -> None:
+        """Sends SIGKILL to the descendants, including those that start meanwhile."""
+        self._halt(signal.SIGKILL)
+
+    def suspend(self) -> None:
+        """Sends SIGSTOP to the descendants, including those that start meanwhile."""
+        self._suspended = {each.identity for each in self._halt(signal.SIGSTOP) if not each.is_stopped}
+
+    def resume(self) -> None:
+        """Undoes :meth:`suspend`. Processes that were already stopped are left to whoever has stopped them."""
+        if self._suspended:
+            for each in self.find():
+                if each.identity in self._suspended:
+                    _send(each.id, signal.SIGCONT)
+            self._suspended = set()
+
+    def _halt(self, number: int) -> list[Process]:
+        """Repeats a signal until it finds no new process. Returns each process as it was first found."""
+        halted: dict[tuple[int, int], Process] = {}
+        for _ in range(_MAX_ROUNDS):
+            new = {each.identity: each for each in self.signal(number) if each.identity not in halted}
+            if not new:
+                break
+            halted |= new
+        return list(halted.values())
+
+    def _select(self, everyone: list[Process]) -> list[Process]:
+        children = defaultdict(list)
+        for each in everyone:
+            children[each.parent].append(each)
+        found = [each for each in everyone if each.session == self._session and self._is_root(each)]
+        for each in found:
+            found.extend(children.pop(each.id, []))
+        self._known = {each.identity for each in found}
+        return [each for each in set(found) if each.session == self._session and each.group != self.group]
+
+    def _is_root(self, process: Process) -> bool:
+        """Returns whether a process is a descendant, whoever its parent is."""
+        if process.group == self.group or process.identity in self._known:
+            return True
+        if self._run_id is None:
+            # The child in our own group is the monitor of keyboard.py.
+            return process.parent == os.getpid() and process.group != os.getpgrp()
+        with suppress(OSError), open(f"/proc/{process.id}/environ", "rb") as environment:
+            return f"{RUN_ID_VARIABLE}={self._run_id}".encode() in environment.read().split(b"\0")
+        return False
+
+
+def processes() -> Iterator[Process]:
+    """Yields the processes that ``/proc`` shows."""
+    if not _has_own_proc():
+        return
+    # Without pathlib, which is slow to import.
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        with suppress(OSError), open(f"/proc/{name}/stat", "rb") as stat:  # it may have been collected
+            # The fields from the third on, see proc_pid_stat(5). The second is a name, which may contain anything.
+            if fields := stat.read().rpartition(b")")[2].split():
+                yield Process(
+                    id=int(name),
+                    parent=int(fields[1]),
+                    group=int(fields[2]),
+                    session=int(fields[3]),
+                    start_time=int(fields[19]),
+                    is_stopped=fields[0] == b"T",
+                    # A process whose first thread has ended is shown as a zombie while its other threads work.
+                    can_run=fields[0] != b"Z" or int(fields[17]) > 1,
+                )
+
+
+def _has_own_proc() -> bool:
+    """Returns whether ``/proc`` is Linux's, and of our PID namespace. Otherwise its ids name other processes."""
+    with suppress(OSError):
+        return sys.platform == "linux" and os.readlink("/proc/self") == str(os.getpid())
+    return False
+
+
+def _send(target: int, number: int) -> None:
+    with suppress(ProcessLookupError, PermissionError):
+        os.kill(target, number)
+
+
+if __name__ == "__main__":
+    _session, _run_id, _group = sys.argv[1:]
+    _descendants = Descendants(int(_group) if _group else None, int(_session), _run_id)
+    # A parent that is only stopped still leads to its children.
+    _descendants.suspend()
+    _descendants.kill()
