@@ -16,11 +16,12 @@ from zkcoord.guard import Guard
 
 _DESCRIPTION = """\
 Acquires the lock at PATH, runs a command, releases the lock, and exits with the command's
-exit code. After a signal or a loss, it waits for the command's whole process group.
+exit code. After a signal or a loss, it waits for the command's descendants too.
 
 The command gets the fencing token in ZKCOORD_TOKEN and the lock's path in ZKCOORD_LOCK. It
 runs in its own process group, and signals are forwarded to it. If the lock is about to be lost,
-the group gets SIGTERM, and then SIGKILL before anyone else can acquire the lock.
+the group gets SIGTERM, and then SIGKILL before anyone else can acquire the lock. On Linux, so
+do descendants in other groups, as under timeout(1), unless they have called setsid.
 """
 _EPILOG = """\
 examples:

@@ -10,7 +10,8 @@ counter, so zkcoord value needs --force for it.
 """,
     "ENVIRONMENT": """
 The command of lock, once and elect inherits all open files, and gets the
-fencing token in ZKCOORD_TOKEN and the path in ZKCOORD_LOCK. ZKCOORD_AUTH,
+fencing token in ZKCOORD_TOKEN and the path in ZKCOORD_LOCK. ZKCOORD_RUN_ID is
+a random value by which zkcoord recognizes its descendants. ZKCOORD_AUTH,
 ZKCOORD_SASL and ZKCOORD_TLS_KEY_PASSWORD are removed if they might contain a
 password, so use @FILE if the command itself calls zkcoord. A script without
 #! runs in /bin/sh.
@@ -43,19 +44,25 @@ reads or configures the terminal.
   lock at risk.
 - If zkcoord is killed, so is the group.
 
-After a signal or a loss, zkcoord keeps the lock until the whole group has
-exited, because a shell can die while its children keep working. They keep the
-terminal and receive signals as the command would; the exit code is still the
-command's. After a second, zkcoord prints the group's id, for kill -KILL --
--ID. Zombies are ignored, and on Linux zkcoord reaps orphans, so a container
-needs no init.
+On Linux, the command's descendants in other process groups, such as a program
+under timeout(1), are terminated, killed and suspended with the group. They get
+a forwarded SIGINT, SIGTERM or SIGQUIT at once. Ctrl-C, SIGHUP, SIGUSR1,
+SIGUSR2 and SIGALRM reach them only if the command ends because of the signal,
+or has already ended. A daemon that has called setsid is left alone.
+
+After a signal or a loss, zkcoord keeps the lock until the whole group and
+those descendants have exited, because a shell can die while its children keep
+working. The group keeps the terminal, and signals are still forwarded; the
+exit code is still the command's. After a second, zkcoord prints the id of a
+remaining group, for kill -KILL -- -ID. Zombies are ignored, and on Linux
+zkcoord reaps orphans, so a container needs no init.
 
 When a command exits on its own, its background processes continue without the
 lock. End the script with wait if they need it.
 """,
     "LOSING THE LOCK": """
 If the servers stop responding, the lock's lease runs out. With a session
-timeout of T, the process group receives these signals:
+timeout of T, the command and its descendants receive these signals:
 
   the lease is down to --grace plus T/32, by default after about T/3
       SIGTERM. If a server responds within the grace period, the lock is kept
@@ -70,8 +77,10 @@ Send the token with every write, because three cases are not covered:
 
 - If zkcoord itself is suspended, by SIGSTOP or a sleeping machine, it cannot
   act until it resumes.
-- A process that leaves the group, through setsid or timeout in a script, is
-  neither signalled nor waited for.
+- A process that calls setsid is neither signalled nor waited for. Outside
+  Linux, nor is one that leaves the group, as timeout does in a script. On
+  Linux, an orphan in another group that has dropped ZKCOORD_RUN_ID is missed
+  if zkcoord is killed, or has inherited child processes through exec.
 - Another user's process, under sudo for example, is waited for but cannot be
   killed.
 
@@ -182,9 +191,9 @@ to the command:
   {"event": "killed"}
       the group gets SIGKILL
   {"event": "outlived", "group": 4712}
-      the command exited a second ago, but its group is still running
+      the command exited a second ago, but this group of its descendants still runs
   {"event": "ended", "code": 0}
-      the command has exited; after a signal or a loss, so has its whole group
+      the command has exited; after a signal or a loss, so have its descendants
 
 Any command may print a warning event with a message. If no server responds,
 inspect --watch and metrics --port print {"event": "unanswered", "code":
