@@ -38,6 +38,18 @@ impl Guard {
         self.known_loss()
     }
 
+    /// Returns whether the lock is lost, but its node stays for this guard: after a lapse, or during a planned stop. Has no effect.
+    pub fn keeps_lost_node(&self) -> bool {
+        self.holds().iter().any(|hold| {
+            !hold.has_ended() && (hold.held_node().is_retained() || hold.held_node().is_resigning())
+        })
+    }
+
+    /// Keeps a lost mutex from yielding to the id that has acquired it, for a language in which several tasks share an id.
+    pub fn forget_requester(&self) {
+        self.holds().iter().for_each(|hold| hold.held_node().forget_requester());
+    }
+
     /// Like [`on_lost`](Guard::on_lost), for a binding that listens whether or not the program does.
     ///
     /// # Errors

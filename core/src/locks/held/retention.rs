@@ -56,6 +56,11 @@ impl HeldNode {
         self.state.lock().blocks > 0
     }
 
+    /// Exempts the node from step 4.
+    pub(crate) fn forget_requester(&self) {
+        self.state.lock().requester = None;
+    }
+
     pub(super) fn was_acquired_by(&self, requester: u64) -> bool {
         self.state.lock().requester == Some(requester)
     }
