@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use pyo3::prelude::*;
-use zkcoord::ErrorCode;
+use zkcoord::{ErrorCode, Loss};
 
 use crate::callback;
 use crate::error::OrRaise;
@@ -116,6 +116,11 @@ impl Guard {
         Ok(self.core.peek_loss().or_raise(py)?.is_some())
     }
 
+    /// Whether a release may still free the lock earlier than the core would. The guard must not have been released.
+    fn may_keep_node(&self) -> bool {
+        matches!(self.core.peek_loss(), Ok(None | Some(Loss::LeaseEnded | Loss::Resigned)))
+    }
+
     /// Waits until the lock is lost. If it is released, this never completes.
     fn wait_lost(&self, timeout: Option<f64>) -> Op {
         Op::new(self.core.lost(), timeout, |_| None::<bool>)
@@ -143,6 +148,7 @@ impl Guard {
         zkcoord::within(callers, || self.core.start_block(owner, entered_by)).or_raise(py)
     }
 
+    /// The seconds for which the code under this lost guard may go on before it is cancelled.
     fn until_cancellation(&self) -> f64 {
         self.core.until_cancellation().as_secs_f64()
     }

@@ -1,6 +1,7 @@
 //! The native module of the Python package `zkcoord`, private to it: handles over the core, and [`op::Op`] to wait for
 //! their operations. Arguments are checked, documented and typed on the Python side, in `python/zkcoord/`.
 
+mod block_enter;
 mod block_exit;
 mod callback;
 mod client;
@@ -53,6 +54,7 @@ fn _zkcoord(module: &Bound<'_, PyModule>) -> PyResult<()> {
 }
 
 fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
+    module.add_class::<block_enter::Enter>()?;
     module.add_class::<client::Client>()?;
     module.add_class::<client::Subscription>()?;
     module.add_class::<completion_queue::CompletionQueue>()?;

@@ -68,18 +68,11 @@ def test_closing_releases_locks_and_ends_waits(sandbox: Sandbox, client: Client)
 
 
 def test_an_unreachable_client_is_closed_with_a_warning(sandbox: Sandbox) -> None:
-    guard: Any = zkcoord.connect(sandbox.hosts, session_timeout=30).mutex("/lock").acquire()
+    mutex: Any = zkcoord.connect(sandbox.hosts, session_timeout=30).mutex("/lock", linger=60)
+    mutex.acquire().release()
     sandbox.await_children("/lock", 1)
-
-    def forget() -> None:
-        nonlocal guard
-        with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
-            del guard
-            gc.collect()
-
-    # Before that, the recorded warning refers to the guard, and so to the client.
     with pytest.warns(ResourceWarning, match=f"never closed: client of {sandbox.hosts}"):
-        forget()
+        del mutex
         gc.collect()
     sandbox.await_children("/lock", 0)
 

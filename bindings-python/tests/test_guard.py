@@ -116,16 +116,6 @@ def test_an_exception_in_the_block_releases_the_lock(sandbox: Sandbox, client: C
     assert sandbox.children("/lock") == []
 
 
-def test_an_unreachable_guard_is_released_with_a_warning(sandbox: Sandbox, client: Client) -> None:
-    guard = client.mutex("/lock").acquire()
-    lost = guard.lost
-    with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
-        del guard
-        gc.collect()
-    sandbox.await_children("/lock", 0)
-    assert not lost.is_set()
-
-
 def test_a_released_guard_is_deleted_without_a_warning(client: Client) -> None:
     guard = client.mutex("/lock").acquire()
     guard.release()
@@ -198,10 +188,10 @@ def test_the_remaining_lease_is_in_seconds(sandbox: Sandbox) -> None:
 )
 def test_a_guard_that_is_not_kept_is_a_loud_mistake(sandbox: Sandbox, client: Client, acquire: str) -> None:
     mutex = client.mutex("/lock")
-    with pytest.warns(RuntimeWarning, match=r"the guard of lock /lock/.* is not kept") as warned:
+    with pytest.warns(RuntimeWarning, match=r"the guard of lock /lock/.* was never released") as warned:
         exec(compile(f"\n\n{acquire}", "a_program.py", "exec"), {"mutex": mutex})
     assert [(warning.filename, warning.lineno) for warning in warned] == [("a_program.py", 3)]
-    sandbox.await_children("/lock", 0)
+    assert sandbox.client().mutex("/lock").try_acquire() is None
 
 
 def test_the_warning_about_a_guard_that_is_not_kept_is_shown_by_default(sandbox: Sandbox) -> None:

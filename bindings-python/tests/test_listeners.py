@@ -9,18 +9,6 @@ from conftest import FULL, TIMEOUT, Sandbox, eventually
 from zkcoord import Client
 
 
-@pytest.mark.parametrize("register", ["on_lost", "on_revoke"])
-def test_a_guard_whose_listener_refers_to_it_is_released_when_nobody_uses_it(
-    sandbox: Sandbox, client: Client, register: str
-) -> None:
-    guard: Any = client.mutex("/lock").acquire()
-    getattr(guard, register)(lambda guard=guard: guard.check())
-    with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
-        del guard
-        gc.collect()
-    sandbox.await_children("/lock", 0)
-
-
 def test_a_client_whose_listener_refers_to_it_is_closed_when_nobody_uses_it(sandbox: Sandbox) -> None:
     client: Any = zkcoord.connect(sandbox.hosts)
     client.on_state(lambda _, client=client: client.session_id)

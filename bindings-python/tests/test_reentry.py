@@ -112,6 +112,6 @@ async def test_requests_that_release_within_their_function_are_silent(lock: Mute
     assert len(set(tokens)) == 20
 
 
-def test_a_dropped_guard_is_still_released_at_once(lock: Mutex) -> None:
-    with pytest.warns(RuntimeWarning, match="is not kept"):
+def test_a_dropped_guard_is_still_collected_at_once(lock: Mutex) -> None:
+    with pytest.warns(RuntimeWarning, match="was never released"):
         lock.acquire()

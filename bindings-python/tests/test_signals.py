@@ -290,7 +290,8 @@ def test_a_lock_granted_at_the_moment_of_an_interrupt_is_released(sandbox: Sandb
                 except Interrupted:
                     # Follows the time that a grant takes on this machine.
                     delay *= 1.3 if guard is None else 1 / 1.3
-            guard = None
+                    if guard is not None:
+                        guard.release()
             with mutex.acquire(timeout=20):
                 print("some" if 0 < granted < 100 else granted)
     """)

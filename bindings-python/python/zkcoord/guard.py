@@ -7,6 +7,7 @@ from datetime import timedelta
 from typing import Self, cast
 
 from zkcoord._arguments import functions
+from zkcoord._interpreter.bare_guards import enters_guard
 from zkcoord._interpreter.signals import after_signals
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.client import ClientOperations
@@ -27,8 +28,8 @@ class Guard(GuardOperations):
     guard reports a loss before the servers can grant the lock to another client, and a deletion when the client learns
     of it. A loss is final. Work that continues nevertheless is fenced off by the :attr:`token`.
 
-    A guard that becomes unreachable releases its lock in the background, with a :class:`RuntimeWarning`: the code
-    that follows runs without the lock.
+    A guard that is dropped without a ``with`` block or a release keeps its lock and its listeners until the client
+    closes, with a :class:`RuntimeWarning`.
     """
 
     @property
@@ -148,6 +149,7 @@ class Guard(GuardOperations):
             self._released = False  # the native operation was refused before it began
             raise
 
+    @enters_guard
     def __enter__(self) -> Self:
         self._start_block(current_thread())
         return self

@@ -8,6 +8,7 @@ from typing import Self, TypeVar
 
 from zkcoord._arguments import functions
 from zkcoord._blocking.block import Block
+from zkcoord._interpreter.bare_guards import enters_turn
 from zkcoord._interpreter.signals import after_signals
 from zkcoord._operations.block_exit import reporting_success
 from zkcoord._operations.once import OnceOperations, TurnOperations, warns_about_a_duration
@@ -122,11 +123,11 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
                     write_report(fence=turn.guard.token)
         """
         answer = self._begin(timeout, wait_for_schedule).wait()
-        return (
-            NoTurn(**answer)
-            if isinstance(answer, dict)
-            else Turn(answer, Guard(answer.guard(), self._client))
-        )
+        if isinstance(answer, dict):
+            return NoTurn(**answer)
+        turn = Turn(answer, Guard(answer.guard(), self._client))
+        turn.guard._is_bare = True
+        return turn
 
     def status(self, timeout: float | timedelta | None = None) -> JobStatus:
         """Returns the past and the next run. Without ``every`` and ``schedule``, that of the last run counts.
@@ -260,6 +261,7 @@ class Turn(TurnOperations[Guard]):
         """
         self._withdraw(timeout).wait()
 
+    @enters_turn
     def __enter__(self) -> Self:
         self._start()
         return self

@@ -1,5 +1,4 @@
 import asyncio
-import gc
 from contextlib import nullcontext
 from typing import Any
 
@@ -8,7 +7,6 @@ import zkcoord
 from conftest import SESSION_TIMEOUT, SHORT_SESSION_TIMEOUT, TIMEOUT, Proxied, Sandbox
 from conftest import eventually as blocking_eventually
 from zkcoord import aio
-from zkcoord.aio import _bridge
 
 from .conftest import await_children, eventually
 
@@ -129,16 +127,6 @@ async def test_an_error_in_a_callback_goes_to_the_loops_handler(sandbox: Sandbox
     assert isinstance(reports[0], ZeroDivisionError)
 
 
-async def test_an_unreachable_guard_is_released_with_a_warning(sandbox: Sandbox, client: aio.Client) -> None:
-    guard: Any = await client.mutex("/lock").acquire()
-    guard.on_lost(print)
-    with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
-        del guard
-        gc.collect()
-    await await_children(sandbox, "/lock", 0)
-    assert not _bridge._loop_completions()._waiting
-
-
 async def test_a_cancelled_release_still_releases(sandbox: Sandbox, client: aio.Client) -> None:
     guard = await client.mutex("/lock").acquire()
     releasing = asyncio.create_task(guard.release())
@@ -190,27 +178,9 @@ async def test_a_holder_writes_and_a_former_holder_does_not(sandbox: Sandbox, cl
             await write
 
 
-async def test_a_guard_that_is_not_kept_is_a_loud_mistake(sandbox: Sandbox, client: aio.Client) -> None:
-    with pytest.warns(RuntimeWarning, match=r"the guard of lock /lock/.* is not kept"):
-        await client.mutex("/lock").acquire()
-    await await_children(sandbox, "/lock", 0)
-    with pytest.warns(RuntimeWarning, match=r"the guard of lock /lock/.* is not kept"):
-        if await client.mutex("/lock").try_acquire():
-            pass
+async def test_a_lock_has_no_release(client: aio.Client) -> None:
     with pytest.raises(AttributeError, match="the guard that acquire"):
         client.mutex("/lock").release()  # type: ignore[attr-defined]
-
-
-@pytest.mark.parametrize("register", ["on_lost", "on_revoke"])
-async def test_a_guard_whose_listener_refers_to_it_is_released_when_nobody_uses_it(
-    sandbox: Sandbox, client: aio.Client, register: str
-) -> None:
-    guard: Any = await client.mutex("/lock").acquire()
-    getattr(guard, register)(lambda guard=guard: guard.check())
-    with pytest.warns(RuntimeWarning, match="the guard of lock /lock/"):
-        del guard
-        gc.collect()
-    await await_children(sandbox, "/lock", 0)
 
 
 async def test_a_listener_is_called_although_its_lost_guard_is_not_used_any_more(

@@ -15,10 +15,11 @@ async def test_readers_share_and_a_writer_does_not(sandbox: Sandbox, client: aio
         async def other() -> None:
             async with lock.read.acquire(timeout=20) as second:
                 assert second.token > first.token
-                assert await client.rw_lock("/lock").read.try_acquire() is not None
+                third = await client.rw_lock("/lock").read.try_acquire()
+                assert third is not None
+                await third.release()
 
-        with pytest.warns(RuntimeWarning):
-            await asyncio.create_task(other())
+        await asyncio.create_task(other())
         assert await asyncio.create_task(lock.write.try_acquire()) is None
         with pytest.raises(zkcoord.WouldDeadlock, match="/lock"):
             await lock.write.acquire()

@@ -12,6 +12,7 @@ from zkcoord._arguments.acquire_options import AcquireOptions
 from zkcoord._blocking.block import Block
 from zkcoord._blocking.event_loop import LoopAcquire
 from zkcoord._blocking.locked import Locked
+from zkcoord._interpreter.bare_guards import returns_bare_guard
 from zkcoord._operations.advice import LockAdvice
 from zkcoord._operations.client import ClientOperations
 from zkcoord._runtime import cooperative
@@ -32,6 +33,12 @@ class Lock(LockAdvice, Block[Guard]):
     _client: object
     _subject: Subject
     _capacity = 1
+
+    def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
+        for name in ("acquire", "try_acquire"):
+            if name in vars(cls):
+                setattr(cls, name, returns_bare_guard(vars(cls)[name]))
 
     @abstractmethod
     def acquire(self) -> Guard:

@@ -11,6 +11,7 @@ from typing import Any, ParamSpec, TypeGuard, TypeVar, cast
 from zkcoord import _arguments
 from zkcoord._arguments import functions, lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
+from zkcoord._interpreter.bare_guards import acquire_for_block
 from zkcoord._operations.advice import DecoratorAdvice
 from zkcoord.errors import ForkedError
 from zkcoord.guard import Guard
@@ -49,7 +50,7 @@ class Locked(DecoratorAdvice):
                 raise _arguments.invalid("fn", fn, _NOT_REENTRANT)
             with ExitStack() as held:
                 try:
-                    guard: Guard = lock.acquire(**self._options)
+                    guard: Guard = acquire_for_block(lock.acquire, self._options)
                 except ForkedError as error:
                     raise lock_finder.with_advice(error, _AFTER_FORK) from None
                 # A generator shares its consumer's context, so it counts as a block of that code.

@@ -8,7 +8,10 @@ These files decide an outcome:
 - ``entered.py``: which guard the end of ``with lock:`` releases. It assumes that ``with`` and the exit stacks load
   ``__exit__`` just before they call ``__enter__``, on the same thread.
 - ``signals.py``: whether a block releases its lock if a signal arrives as it ends. It assumes that pending handlers
-  run on entering a Python function but not a native one, and that mock's autospec trusts ``__class__``.
+  run on entering a Python function but not a native one.
+- ``bare_guards.py``: whether garbage collection keeps a lock. It assumes that no handler runs on returning from a
+  Python function, on unpacking, or on loading and storing an attribute. It errs if a handler raises just as a call
+  with ``**`` returns the guard, or if a debugger has loaded ``__enter__``.
 - ``task_groups.py``: whether a task counts as cancelled already when its lock is lost. It replaces ``task.cancel``,
   and assumes two private names of ``TaskGroup``. It can go once we require Python 3.13.
 
@@ -23,6 +26,7 @@ These decide neither an outcome nor a warning:
 
 - ``methods.py`` makes a ``TypeError`` name the public class, and assumes that a function can be rebuilt from its
   code. For mocks it sets asyncio's private mark of a coroutine function, which can go once we require Python 3.12.
+  It assumes that mock's autospec trusts ``__class__``.
 - ``secrets.py`` removes our variables from a traceback. It assumes that a cleared frame keeps its code and its line.
 - ``decision.py`` saves time. It assumes that ``__class__`` can be assigned between classes with equal slots.
 

@@ -22,6 +22,22 @@ def coroutine_function(fn: _Function) -> _Function:
     return fn
 
 
+class PassesForFunction:
+    """The base of a descriptor around a method, because mock's autospec takes it straight from the class's dict."""
+
+    _method: Callable[..., object]
+
+    @property  # type: ignore[misc]
+    def __class__(self) -> type:  # pyright: ignore[reportIncompatibleMethodOverride]
+        return type(self._method)
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(self._method, name)
+
+    def __call__(self, *args: object, **kwargs: object) -> object:
+        return self._method(*args, **kwargs)
+
+
 def adopt_methods(cls: type) -> None:
     """Gives a public class copies of the methods of its private bases, so that errors name it."""
     definers = {name: each for each in reversed(cls.__mro__) for name in vars(each) if name[0] != "_"}

@@ -8,6 +8,7 @@ from functools import partial
 from typing import TypeVar, cast
 
 from zkcoord import _zkcoord
+from zkcoord._interpreter.methods import PassesForFunction
 
 _Exit = TypeVar("_Exit", bound=Callable[..., object])
 
@@ -20,7 +21,7 @@ def after_signals(method: _Exit) -> _Exit:
     return cast("_Exit", _AfterSignals(method))
 
 
-class _AfterSignals:
+class _AfterSignals(PassesForFunction):
     def __init__(self, method: Callable[..., object]) -> None:
         self._method = method
 
@@ -30,14 +31,3 @@ class _AfterSignals:
         if owner is None or threading.get_ident() != threading.main_thread().ident:
             return bound
         return partial(_zkcoord.exit_block, bound)
-
-    # The rest makes this pass for the function, because mock's autospec takes it straight from the class's __dict__.
-    @property  # type: ignore[misc]
-    def __class__(self) -> type:  # pyright: ignore[reportIncompatibleMethodOverride]
-        return type(self._method)
-
-    def __getattr__(self, name: str) -> object:
-        return getattr(self._method, name)
-
-    def __call__(self, *args: object, **kwargs: object) -> object:
-        return self._method(*args, **kwargs)

@@ -7,11 +7,13 @@ import warnings
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime, timedelta
-from typing import Self, TypeVar
+from typing import Self, TypeVar, cast
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._interpreter.stack import is_outermost
 from zkcoord._operations.base import PublicObject, public_name
+from zkcoord._operations.client import ClientOperations
+from zkcoord._operations.dropped_guards import dropped_guards
 from zkcoord._runtime.listeners import Listeners
 from zkcoord._runtime.owner import FunctionScope, enclosing_functions
 from zkcoord.errors import ForkedError
@@ -26,8 +28,10 @@ class GuardOperations(PublicObject):
         self._native = native
         self._client = client
         self._scope: FunctionScope | None = None
-        self._released = False
         self._listeners = Listeners()
+        # Whether the program has received the guard, and has not entered it (_interpreter/bare_guards.py).
+        self._is_bare = False
+        self._released = False
 
     @property
     def token(self) -> int:
@@ -156,9 +160,10 @@ class GuardOperations(PublicObject):
             self.check()
 
     def _start(self, announce: Callable[[list[int], int, _T], None], argument: _T) -> None:
-        self.check()
+        self._is_bare = False  # an exit stack loads __enter__ from the class
         callers, self._scope = enclosing_functions(), FunctionScope()
         try:
+            self.check()
             self._scope.enter()
             announce(callers, self._scope.owner, argument)
         except BaseException:
@@ -191,32 +196,40 @@ class GuardOperations(PublicObject):
     def _note_released(self) -> None:
         """Notes that the release has begun."""
         self._released = True
+        if self._is_bare:
+            dropped_guards.forget(self._native)  # a listener may have brought the guard back
         if self._scope is not None:
             self._scope.exit()
 
-    def __del__(self) -> None:
-        self._finalize()
+    def _stop_listening(self) -> None:
+        """Stops the callbacks that the core does not stop at a release."""
 
-    def _finalize(self) -> None:
-        """Releases the lock of an unreachable guard with a warning. To be called by ``__del__`` alone."""
-        if sys.is_finalizing():
-            return  # the exit of the interpreter releases all locks
-        if getattr(self, "_listeners", None):
+    def __del__(self) -> None:
+        """Keeps the lock of a bare guard, and releases that of any other."""
+        # The exit releases all locks. If __init__ was interrupted, dropping the native guard releases its lock.
+        if sys.is_finalizing() or not hasattr(self, "_released"):
+            return
+        if self._listeners:
             with suppress(ForkedError):
                 if self._native.peek_lost():
                     self._listeners.keep()
-        # If _released is missing, __init__ was interrupted; then dropping the native guard releases the lock.
-        if getattr(self, "_released", True):
+        if self._released:
+            self._stop_listening()
             return
-        was_held = self._native.peek_held()
-        self._native.abandon()
+        if self._is_bare and dropped_guards.keep(self._native, cast("ClientOperations", self._client)):
+            self._listeners.keep()
+            # The core warns of a lost lock that stays.
+            warns = not self._native.peek_lost()
+            effect = "was never released, so the lock stays held until the client closes"
+        else:
+            warns = self._native.peek_held()
+            effect = "is not kept, so the lock is released and the code that follows runs without it"
+            self._native.abandon()
+            self._stop_listening()
         # Without a frame below __del__, the program has ended, and no code follows.
-        if was_held and not is_outermost(depth=1):
-            message = (
-                f"the guard of lock {self.node} is not kept, so the lock is released and the code that follows "
-                "runs without it; use the guard in a `with` statement"
-            )
-            warnings.warn(message, RuntimeWarning, stacklevel=3, source=self)
+        if warns and not is_outermost(depth=0):
+            message = f"the guard of lock {self.node} {effect}; use the guard in a `with` statement"
+            warnings.warn(message, RuntimeWarning, stacklevel=2, source=self)
 
     def __repr__(self) -> str:
         try:

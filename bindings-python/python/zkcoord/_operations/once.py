@@ -9,7 +9,7 @@ import traceback
 from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime, timedelta
-from typing import Any, Generic, Literal, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._interpreter.stack import warn_once
@@ -180,6 +180,7 @@ class TurnOperations(PublicObject, Generic[_Guard]):
         return self.guard.due
 
     def _start(self) -> None:
+        self.guard._is_bare = False  # an exit stack loads __enter__ from the class
         self._scope.enter()
         self._native.start(self._scope.owner, self._can_stop)
 
@@ -192,10 +193,13 @@ class TurnOperations(PublicObject, Generic[_Guard]):
     def _withdraw(self, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
         operation = self._native.withdraw(_arguments.timeout(timeout))
         self._is_withdrawn = True
+        self.guard._is_bare = False
         return operation
 
-    def __bool__(self) -> Literal[True]:
-        return True
+    # Objects are true anyway, and a call would let a signal handler raise between `begin` and `with`.
+    if TYPE_CHECKING:
+
+        def __bool__(self) -> Literal[True]: ...
 
     def __repr__(self) -> str:
         return f"<{public_name(self)} {self.guard!r}>"

@@ -14,8 +14,8 @@ class Listeners(dict["Listener", "_Function"]):
     """The functions that are registered with one object, which keeps them alive.
 
     The native module and the event loop only get a :class:`Listener`, which refers to the function weakly. Otherwise a
-    function that refers to its own object, as in ``guard.on_lost(lambda: stop(guard))``, would keep a guard that nobody
-    uses any more, and its lock, for ever.
+    function that refers to its own object, as in ``guard.on_lost(lambda: stop(guard))``, would keep an object that
+    nobody uses any more for ever.
     """
 
     def add(self, fn: Callable[..., object]) -> Listener:
@@ -26,7 +26,7 @@ class Listeners(dict["Listener", "_Function"]):
         return listener
 
     def keep(self) -> None:
-        """Lets the functions outlive their object, whose finalizer calls this because their calls are due."""
+        """Lets the functions outlive their object, whose finalizer calls this because they must still be called."""
         for listener, function in self.items():
             listener.kept = function
 

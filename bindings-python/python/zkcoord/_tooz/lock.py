@@ -33,7 +33,7 @@ class Lock(locking.Lock):
         # The seconds for which a call that does not block waits for a server.
         self._patience = patience
         self._has_directory = False
-        # tooz keeps a lock until it is released, while zkcoord releases one whose guard is dropped.
+        # tooz keeps a lock until it is released, even if the program drops it.
         self._held = held
         self._holds: list[_Hold] = []
         self._changing = threading.Lock()

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Coroutine, Generator
+import asyncio
+from collections.abc import Callable, Coroutine, Generator
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, Protocol, Self, TypeVar
 
 
@@ -56,3 +57,15 @@ class Awaiting(Coroutine[Any, Any, _Resource], Generic[_Resource]):
     async def __aexit__(self, *exception: object) -> None:
         if self._entered is not None:
             await self._entered.__aexit__(*exception)
+
+
+def is_own_task(method: Callable[..., object] | None = None) -> bool:
+    """Returns whether the running task is nothing but an :class:`Awaiting`, or a call of the async ``method``.
+
+    Nobody may ever take the result of such a task, for example if ``asyncio.wait_for`` is cancelled just as it ends.
+    """
+    task = asyncio.current_task()
+    coroutine = task and task.get_coro()
+    if method is None:
+        return isinstance(coroutine, Awaiting)
+    return getattr(coroutine, "__qualname__", None) == method.__qualname__

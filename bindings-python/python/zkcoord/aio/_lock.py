@@ -11,7 +11,7 @@ from zkcoord._arguments import lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
 from zkcoord._operations.advice import LockAdvice
 from zkcoord._runtime.spans import Subject, Traced
-from zkcoord.aio._awaiting import Awaiting
+from zkcoord.aio._awaiting import Awaiting, is_own_task
 from zkcoord.aio._block import Block
 from zkcoord.aio._bridge import in_loop, result_of
 from zkcoord.aio._locked import Locked
@@ -31,6 +31,10 @@ class Lock(LockAdvice, Block[Guard]):
     @abstractmethod
     def acquire(self) -> Awaiting[Guard]:
         """Acquires the lock and waits until it is granted."""
+
+    @abstractmethod
+    async def try_acquire(self) -> Guard | None:
+        """Acquires the lock if it is free."""
 
     @overload
     def locked(self, fn: Callable[_P, Awaitable[_T]], /) -> Callable[_P, Coroutine[Any, Any, _T]]: ...
@@ -67,11 +71,14 @@ class Lock(LockAdvice, Block[Guard]):
                 options["on_queued"] = in_loop(on_queued)
             start_span = cast("Traced", self._client)._start_span
             if start_span is None:
-                return Guard(await result_of(begin(options)), self._client)
-            with start_span(self._subject) as span:
-                native = await result_of(begin(span.watch_queue(options)))
-                span.set_result(native)
-            return Guard(native, self._client)
+                native = await result_of(begin(options))
+            else:
+                with start_span(self._subject) as span:
+                    native = await result_of(begin(span.watch_queue(options)))
+                    span.set_result(native)
+            guard = Guard(native, self._client)
+            guard._is_bare = not is_own_task()
+            return guard
 
         return Awaiting(acquire(self, options, begin))
 
@@ -83,4 +90,8 @@ class Lock(LockAdvice, Block[Guard]):
             with start_span(self._subject) as span:
                 native = await result_of(operation)
                 span.set_result(native)
-        return None if native is None else Guard(native, self._client)
+        if native is None:
+            return None
+        guard = Guard(native, self._client)
+        guard._is_bare = not is_own_task(self.try_acquire)
+        return guard

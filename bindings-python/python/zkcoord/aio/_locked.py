@@ -54,6 +54,7 @@ class Locked(DecoratorAdvice):
             guard: Guard = await lock.acquire(**self._options)
         except ForkedError as error:
             raise lock_finder.with_advice(error, _AFTER_FORK) from None
+        guard._is_bare = False
         return guard
 
     def _generator(

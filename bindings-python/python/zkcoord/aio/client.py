@@ -109,7 +109,7 @@ class Client(
     It is not bound to an event loop: it and everything made from it may be used in several loops, one after another or
     at the same time in several threads. It is closed at the end of its ``async with`` block, by :meth:`close`, or when
     the interpreter exits. If it and everything made from it become unreachable before, it is closed with a
-    :class:`ResourceWarning`.
+    :class:`ResourceWarning`, unless a guard that was dropped still holds a lock.
     """
 
     _mutex_class = Mutex

@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import Self
 
 from zkcoord._arguments import functions
+from zkcoord._interpreter.bare_guards import enters_guard
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.aio._bridge import LossListener, in_loop, result_of
@@ -20,8 +21,10 @@ class Guard(GuardOperations):
     """A guard, which holds a lock until it is released or lost: :class:`zkcoord.Guard` for asyncio.
 
     Made by ``lock.acquire()``. It is released at the end of its ``async with`` block. Entering the block raises
-    :class:`~zkcoord.LockLost` if the lock is no longer held. A guard that becomes unreachable
-    releases its lock in the background, with a :class:`RuntimeWarning`.
+    :class:`~zkcoord.LockLost` if the lock is no longer held, and leaving it raises that of :meth:`release`.
+
+    A guard that is dropped without a release keeps its lock until the client closes, with a :class:`RuntimeWarning`.
+    But if the acquire ran as a task of its own, nobody may have taken its result, so that lock is released.
     """
 
     _loss_listeners: list[LossListener] | None = None
@@ -43,8 +46,11 @@ class Guard(GuardOperations):
 
         It works like ``asyncio.timeout()``: the body gets a ``CancelledError`` where it awaits, and may clean up. If
         the body ends normally although the lock is lost, the statement raises ``LockLost`` too, so that a loss is never
-        mistaken for a success. Other exceptions, and cancellations by others, pass through. A body that still runs
-        after the grace period is cancelled again, until it ends.
+        mistaken for a success. Other exceptions, and cancellations by others, pass through.
+
+        A planned stop, such as closing the client, makes :attr:`is_held` false at once, but cancels the body only
+        after two thirds of the grace period, so that a short step can finish. A body that still runs after the grace
+        period is cancelled again, until it ends.
 
         Raises:
             LockLost: From the block: the lock was lost. On entering: it is not held.
@@ -132,11 +138,7 @@ class Guard(GuardOperations):
                 for listener in self._loss_listeners:
                     listener.stop()
 
-    def __del__(self) -> None:
-        if self._loss_listeners:
-            self._stop_listening()
-        self._finalize()
-
+    @enters_guard
     async def __aenter__(self) -> Self:
         self._start_block(owner())
         return self

@@ -8,9 +8,10 @@ from typing import Self, TypeVar, overload
 
 from zkcoord import _arguments
 from zkcoord._arguments import functions
+from zkcoord._interpreter.bare_guards import enters_turn
 from zkcoord._operations.block_exit import reporting_success
 from zkcoord._operations.once import OnceOperations, TurnOperations, warns_about_a_duration
-from zkcoord.aio._awaiting import Awaiting
+from zkcoord.aio._awaiting import Awaiting, is_own_task
 from zkcoord.aio._block import Block
 from zkcoord.aio._bridge import result_of
 from zkcoord.aio._work import failing_if_cancelled_elsewhere, finished
@@ -101,7 +102,9 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             answer = await result_of(operation)
             if isinstance(answer, dict):
                 return NoTurn(**answer)
-            return Turn(answer, Guard(answer.guard(), self._client))
+            turn = Turn(answer, Guard(answer.guard(), self._client))
+            turn.guard._is_bare = not is_own_task()
+            return turn
 
         return Awaiting(begin())
 
@@ -140,6 +143,7 @@ class Turn(TurnOperations[Guard]):
         """Gives the turn up because the job could not be started. As :meth:`zkcoord.Turn.withdraw`."""
         await result_of(self._withdraw(timeout))
 
+    @enters_turn
     async def __aenter__(self) -> Self:
         self._start()
         return self
