@@ -102,27 +102,88 @@ async def test_a_failed_task_group_does_not_pass_for_a_cleanup(client, make, is_
                 batch.create_task(fail())
         calls.append("stopped")
         recipe.leave() if is_planned else arguments[-1].max_hold(0.001)
-        await asyncio.sleep(conftest.LATENESS)  # less than the grace period
+        await asyncio.sleep(conftest.SESSION_TIMEOUT * 3 / 8 - 0.1)  # less than the grace period
         calls.append("not cancelled")
 
     await asyncio.create_task(recipe.run(work))
     assert calls == ["stopped"]
 
 
-async def test_a_real_loss_ends_a_cleanup_however_long_the_grace_period_is(proxied, make):
+@pytest.mark.parametrize("is_cleaning_up", [True, False])
+async def test_a_real_loss_ends_a_planned_stop_however_long_the_grace_period_is(
+    proxied, make, is_cleaning_up
+):
     hosts = proxied.hosts
     async with aio.connect(hosts, session_timeout=SHORT_SESSION_TIMEOUT, grace_period=3600) as client:
-        recipe, outlasted = make(client), []
+        recipe, steps = make(client), []
 
-        async def work(*_):
+        async def work(*arguments):
+            if is_cleaning_up:
+                asyncio.current_task().cancel()
+                with contextlib.suppress(asyncio.CancelledError):
+                    await asyncio.Future()
             recipe.leave()
-            with contextlib.suppress(asyncio.CancelledError):
-                await asyncio.Future()
+            await arguments[-1].lost.wait()
             proxied.proxy.stall()
-            outlasted.append(await asyncio.sleep(TIMEOUT))
+            steps.append("stalled")
+            await asyncio.sleep(TIMEOUT)
+            steps.append("not cancelled")
+
+        await asyncio.wait([asyncio.create_task(recipe.run(work))])
+    assert steps == ["stalled"]
+
+
+async def test_a_planned_stop_is_reported_at_once_and_lets_a_step_finish(sandbox, make):
+    async with aio.connect(
+        sandbox.hosts, session_timeout=conftest.SESSION_TIMEOUT, grace_period=3600
+    ) as client:
+        recipe = make(client)
+
+        async def work(*arguments):
+            guard = arguments[-1]
+            while guard.is_held:
+                recipe.leave()
+                await asyncio.to_thread(time.sleep, 0.6)
+                await guard.create("/checkpoint", b"last")
 
         await recipe.run(work)
-    assert not outlasted
+    assert "checkpoint" in sandbox.children("")
+
+
+async def test_a_planned_stop_cancels_after_two_thirds_of_the_grace_period(sandbox, make):
+    async with aio.connect(sandbox.hosts, session_timeout=conftest.SESSION_TIMEOUT, grace_period=3) as client:
+        recipe, cancelled_after = make(client), []
+
+        async def work(*_):
+            left = time.monotonic()
+            recipe.leave()
+            try:
+                await asyncio.sleep(2.9)
+            except asyncio.CancelledError:
+                cancelled_after.append(time.monotonic() - left)
+
+        await recipe.run(work)
+    assert len(cancelled_after) == 1
+    assert cancelled_after[0] >= 2
+
+
+async def test_a_close_does_not_delay_the_cancellation_of_a_job_twice(sandbox):
+    client = await aio.connect(sandbox.hosts, session_timeout=conftest.SESSION_TIMEOUT, grace_period=3)
+    started, steps = asyncio.Event(), []
+
+    async def job():
+        async with client.once("/job").begin(TIMEOUT) as turn, turn.guard.cancel_on_loss():
+            started.set()
+            await turn.guard.lost.wait()
+            await asyncio.sleep(0.9)
+            steps.append("not cancelled")
+
+    running = asyncio.create_task(job())
+    await started.wait()
+    await client.close()
+    with pytest.raises(zkcoord.LockLost):
+        await running
+    assert not steps
 
 
 async def test_on_error_may_be_async(client, make):

@@ -22,8 +22,9 @@ class CancelOnLoss:
     """Cancels the task of the block if a lock is lost. Made by ``guard.cancel_on_loss()``, for one block.
 
     1. On entering, record how many others have cancelled the task.
-    2. On the loss, cancel the task. Only a planned stop spares a task that is cleaning up after a cancellation, and
-       only until an unplanned loss follows. Closing the client is a planned stop.
+    2. On the loss, cancel the task. A planned stop first lets it finish its step, for as long as the core says, and
+       spares a task that is cleaning up after a cancellation. Both end if an unplanned loss follows. Closing the client
+       is a planned stop.
     3. After the grace period, cancel it until it ends. ``asyncio.wait_for`` and others can swallow a cancellation.
     4. On leaving, take these cancellations back. If nobody else has cancelled the task in the meantime, its
        ``CancelledError`` comes from here, and becomes a ``LockLost``.
@@ -55,7 +56,9 @@ class CancelOnLoss:
         self._grace_end = min(self._grace_end, loop.time() + self._native.grace())
         left = self._grace_end - loop.time()
         is_cleaning_up = self._cancellations > 0 or task.cancelling() > self._cancelled_before
-        if not is_cleaning_up or self._is_planned != was_planned or left <= 0:
+        if self._is_planned and (delay := self._native.until_cancellation()) > 0:
+            left = delay
+        elif not is_cleaning_up or self._is_planned != was_planned or left <= 0:
             self._cancellations += 1
             task.cancel()
         if not task.done():

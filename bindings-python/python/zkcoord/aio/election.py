@@ -30,9 +30,9 @@ class Election(ElectionOperations):
     Example::
 
         async def lead(guard: aio.Guard) -> None:
-            while True:
+            while guard.is_held:
                 await schedule(fence=guard.token)
-                await asyncio.sleep(60)
+                await guard.wait_lost(timeout=60)
 
         await client.election("/services/billing/leader").run(lead)
     """
@@ -55,8 +55,9 @@ class Election(ElectionOperations):
     ) -> _T | None:
         """Waits until this client leads, and awaits ``fn(guard)``. As :meth:`zkcoord.Election.run`.
 
-        If the leadership is lost, ``fn`` is cancelled, and called again when this client leads again. Cancelling this
-        method withdraws the candidate, or ends the leadership. ``on_error`` may be async.
+        If the leadership is lost, ``fn`` is cancelled as by :meth:`Guard.cancel_on_loss`, and called again when this
+        client leads again. Cancelling this method withdraws the candidate, or ends the leadership. ``on_error`` may be
+        async.
         """
         functions.async_function(fn)
         handler = None if on_error is None else _arguments.function("on_error", on_error)

@@ -25,7 +25,7 @@ class Shards(ShardsOperations):
     Example::
 
         async def work(shard: int, guard: aio.Guard) -> None:
-            while True:
+            while guard.is_held:
                 await process_orders(partition=shard, fence=guard.token)
 
         await client.shards("/orders/partitions", count=64).run(work)
@@ -39,8 +39,8 @@ class Shards(ShardsOperations):
     ) -> None:
         """Joins as a worker, and awaits ``fn(shard, guard)`` for each of its shards, each in a task of its own.
 
-        If a shard moves or is lost, its task is cancelled, and again if it still runs after the grace period. If this
-        method is cancelled, the worker leaves, and waits for its tasks. ``on_error`` may be async. Otherwise as
+        If a shard moves or is lost, its task is cancelled as by :meth:`Guard.cancel_on_loss`. If this method is
+        cancelled, the worker leaves, and waits for its tasks. ``on_error`` may be async. Otherwise as
         :meth:`zkcoord.Shards.run`.
         """
         functions.async_function(fn)
