@@ -1,7 +1,6 @@
-"""Which code has seen that the lease has lapsed, and what that means for its lock. The sessions survive."""
+"""What a lapse of the lease means for a lock. The sessions survive."""
 
 import asyncio
-import contextvars
 import logging
 import threading
 from concurrent.futures import ThreadPoolExecutor
@@ -58,41 +57,62 @@ def test_an_unseen_lapse_is_logged_but_is_no_loss(proxied, holder, caplog):
     assert "lock lost" not in caplog.text
 
 
-def test_a_block_keeps_its_node_until_it_sees_the_loss_itself(proxied, holder):
+def test_a_block_keeps_its_node_whoever_sees_the_loss(proxied, holder):
     asked = threading.Event()
     with holder.mutex("/lock") as guard, ThreadPoolExecutor() as pool:
         guard.on_revoke(asked.set)
         with lapse(proxied, holder):
-            # Even a thread that has inherited the block's context may be a health check.
-            assert not pool.submit(contextvars.copy_context().run, lambda: guard.is_held).result()
+            assert not guard.is_held
             with pytest.raises(zkcoord.LockLost):
                 pool.submit(guard.create, "/data", b"").result()
         assert is_taken(holder, "/lock")
         assert holder.request_revoke(guard.node, timeout=TIMEOUT)
         assert asked.wait(TIMEOUT)
         assert not guard.is_held
-        assert not is_taken(holder, "/lock")
+        assert is_taken(holder, "/lock")
+    assert not is_taken(holder, "/lock")
     assert losses(holder) == 1
 
 
-def test_a_task_that_a_block_has_started_is_not_the_block(proxied):
-    async def is_held(guard):
-        return guard.is_held
-
+def test_a_task_cannot_acquire_again_inside_its_lost_block(proxied):
     async def main():
         async with aio.connect(proxied.hosts, session_timeout=SHORT_SESSION_TIMEOUT) as client:
             lock = client.mutex("/lock")
             async with lock as guard:
                 proxied.proxy.hold_replies()
                 assert eventually(lambda: "unconfirmed" in repr(guard))
-                assert not await asyncio.create_task(is_held(guard))
+                assert not guard.is_held
                 proxied.proxy.hold_replies(False)
                 await (await client.mutex("/renewal").acquire(timeout=TIMEOUT)).release()
-                assert await lock.try_acquire(timeout=TIMEOUT) is None
-                assert guard.lease_remaining == 0
-                await (await lock.acquire(timeout=TIMEOUT)).release()
+                assert await asyncio.create_task(lock.try_acquire(timeout=TIMEOUT)) is None
+                with pytest.raises(zkcoord.WouldDeadlock, match="leave that block"):
+                    await lock.acquire(timeout=TIMEOUT)
+            await (await lock.acquire(timeout=TIMEOUT)).release()
 
     asyncio.run(main())
+
+
+def test_a_lost_guard_keeps_its_node_although_it_is_dropped(proxied, holder):
+    guard = holder.semaphore("/permits", 1).acquire(timeout=TIMEOUT)
+    with lapse(proxied, holder):
+        assert not guard.is_held
+    del guard
+    with pytest.raises(zkcoord.AcquireTimeout):
+        proxied.client().semaphore("/permits", 1).acquire(timeout=0.5)
+
+
+def test_a_guard_that_is_dropped_in_a_lapse_keeps_its_lock(proxied, holder):
+    guard = holder.mutex("/lock").acquire(timeout=TIMEOUT)
+    with lapse(proxied, holder), pytest.warns(RuntimeWarning, match="was never released"):
+        del guard
+    assert is_taken(holder, "/lock")
+
+
+def test_a_lost_guard_that_cannot_be_entered_is_released(proxied, holder):
+    guard = holder.mutex("/lock").acquire(timeout=TIMEOUT)
+    with lapse(proxied, holder), pytest.raises(zkcoord.LockLost), guard:
+        pytest.fail("the block runs without the lock")
+    assert not is_taken(holder, "/lock")
 
 
 def test_an_earlier_guard_of_the_same_node_does_not_listen_for_the_next(proxied, holder):
@@ -191,8 +211,7 @@ def test_a_job_that_ends_in_a_lapse_fails_and_is_never_recorded(proxied, holder)
     assert once.run(lambda: "again", timeout=TIMEOUT) == "again"
 
 
-def test_a_nested_acquire_that_fails_in_the_outage_leaves_a_retained_node_alone(proxied, holder, caplog):
-    caplog.set_level(logging.WARNING)
+def test_a_nested_acquire_that_fails_in_the_outage_leaves_a_retained_node_alone(proxied, holder):
     lock = holder.reentrant_mutex("/lock")
     with lock as guard:
         with lapse(proxied, holder):
@@ -201,9 +220,10 @@ def test_a_nested_acquire_that_fails_in_the_outage_leaves_a_retained_node_alone(
                 lock.acquire(timeout=0.05)
         with pytest.raises(zkcoord.AcquireTimeout):
             Background(lambda: lock.acquire(timeout=1)).finish()
-        assert eventually(lambda: WARNING in caplog.text)
-        with lock.acquire(timeout=TIMEOUT) as again:
-            assert again.token > guard.token
+        with pytest.raises(zkcoord.LockLost):
+            lock.acquire(timeout=TIMEOUT)
+    with lock.acquire(timeout=TIMEOUT) as again:
+        assert again.token > guard.token
 
 
 @pytest.mark.parametrize("kind", ["reentrant", "write"])
@@ -225,7 +245,7 @@ def test_entering_a_bare_guard_again_after_a_seen_loss_is_warned(proxied, holder
     kept.release()
 
 
-def test_a_leader_leads_again_until_its_own_function_asks(proxied, holder):
+def test_a_leader_leads_again_after_a_health_check_has_seen_the_lapse(proxied, holder):
     election, ask, answers = holder.election("/leader"), threading.Event(), []
     run = Background(lambda: election.run(lambda _: ask.wait() and answers.append(election.is_leader)))
     assert eventually(lambda: election.is_leader)
@@ -235,14 +255,14 @@ def test_a_leader_leads_again_until_its_own_function_asks(proxied, holder):
     ask.set()
     run.finish()
     assert leads_again
-    assert answers == [False, True]
+    assert answers == [True, True]
 
 
 def test_a_block_that_keeps_others_waiting_is_reported(proxied, holder, caplog):
     with holder.mutex("/lock") as guard:
         with lapse(proxied, holder):
             assert not Background(lambda: guard.is_held).finish()
-        assert eventually(lambda: "other clients wait until that code ends" in caplog.text)
+        assert eventually(lambda: "other clients wait until it ends" in caplog.text)
 
 
 def test_a_leader_that_returns_after_a_lapse_is_reported(proxied, holder, caplog):

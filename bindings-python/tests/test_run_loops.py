@@ -130,11 +130,15 @@ def test_the_grace_period_and_the_timeout_bound_a_close(sandbox, grace_period, t
         with contextlib.suppress(zkcoord.AcquireTimeout):
             client.close(timeout=timeout)
 
+    rival = sandbox.client().mutex("/lock")
     with client.mutex("/lock"):
         closing = threading.Thread(target=contextvars.Context().run, args=[close])
         closing.start()
-        sandbox.client().mutex("/lock").acquire(timeout=20).release()  # the default is 22.5 s
-    closing.join()
+        closing.join(20)  # the default is 22.5 s
+        assert not closing.is_alive()
+        with pytest.raises(zkcoord.AcquireTimeout):
+            rival.acquire(timeout=0.3)
+    rival.acquire(timeout=20).release()
 
 
 def test_a_close_tells_blocks_after_the_last_job_and_then_admits_nested_ones_only(sandbox):

@@ -62,8 +62,11 @@ def test_a_look_during_a_restart_loses_the_lock_and_one_after_it_does_not(server
     restart(server, holder, lambda: [end(early[path]) for path, end in ends.items()])
 
     for path in ends:
-        assert eventually(lambda path=path: not is_taken(holder, "/early" + path)), path
         assert not early[path].is_held, path
+        if path != "/max_hold":
+            assert is_taken(holder, "/early" + path), path
+            early[path].release()
+        assert eventually(lambda path=path: not is_taken(holder, "/early" + path)), path
     for path, guard in late.items():
         assert guard.is_held, path
         assert is_taken(holder, "/late" + path), path
@@ -78,12 +81,12 @@ def test_a_leader_stays_until_it_resigns_although_another_thread_has_seen_the_lo
 
     assert (asking.is_leader, resigning.is_leader) == (True, True)
     for path, election in {"/asking": asking, "/resigning": resigning}.items():
-        assert is_taken(holder, path)
         assert election.resign()
         assert not election.is_leader
-        assert eventually(lambda path=path: not is_taken(holder, path))
+        assert is_taken(holder, path)
     finish.set()
     assert [run.finish() for run in runs] == [None, None]
+    assert eventually(lambda: not is_taken(holder, "/asking") and not is_taken(holder, "/resigning"))
 
 
 def test_a_job_counts_unless_it_looks_or_ends_during_the_restart(server, holder):
@@ -135,8 +138,8 @@ def test_a_job_that_stops_at_the_loss_of_another_guard_does_not_count(server, ho
 
 
 @pytest.mark.unix("SIGSTOP")
-@pytest.mark.parametrize(("last_step", "warnings"), [("pass", 1), ("a.is_held, b.is_held", 0)])
-def test_blocks_that_end_right_after_a_long_pause_warn_once(sandbox, last_step, warnings):
+@pytest.mark.parametrize(("last_step", "failures"), [("pass", 1), ("a.is_held, b.is_held", 0)])
+def test_blocks_that_end_right_after_a_long_pause_fail_unless_they_were_told(sandbox, last_step, failures):
     process = sandbox.run_python(f"""
         client = zkcoord.connect(hosts, session_timeout={SHORT_SESSION_TIMEOUT})
         with client.mutex("/a") as a, client.mutex("/b") as b:
@@ -149,4 +152,4 @@ def test_blocks_that_end_right_after_a_long_pause_warn_once(sandbox, last_step, 
     sandbox.await_children("/a", 0)
     process.send_signal(signal.SIGCONT)
     _, errors = process.communicate(timeout=TIMEOUT)
-    assert (process.returncode, errors.count("lost while in use")) == (0, warnings), errors
+    assert (process.returncode, errors.count("LockLost: ")) == (failures, failures), errors
