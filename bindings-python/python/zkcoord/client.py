@@ -67,9 +67,9 @@ def connect(
         session_timeout: The seconds after which the servers end the session, and release its locks, if they receive
             nothing from this client. From 0.1 to 86400; the servers may grant less or more.
         connect_timeout: The seconds that connecting may take.
-        grace_period: The seconds for which a planned stop waits for code that runs under a lock: ``leave``,
-            ``resign``, the move of a shard, ``close``, or the exit. From 0 to 86400; ``None``: 3/8 of the session
-            timeout. It never extends a lease or a ``max_hold``.
+        grace_period: The seconds for which ``close`` or the exit waits for code that runs under a lock. asyncio
+            cancels such code two thirds into it, also after ``leave``, ``resign`` or the move of a shard. From 0 to
+            86400; ``None``: 3/8 of the session timeout. It never extends a lease or a ``max_hold``.
         identity: The text by which others see this client in a queue. ``None``: ``host:pid``.
         auth: The scheme and the credentials, like ``("digest", "user:password")``, or a list of such pairs.
         sasl: The login by DIGEST-MD5 or Kerberos. Servers without SASL are not used then.
@@ -128,7 +128,8 @@ class Client(
 
     If the session expires, its locks are lost; the client opens a new session and continues to work. It may be used
     from several threads. It is closed at the end of its ``with`` block, by :meth:`close`, or when the interpreter
-    exits. If it and everything made from it become unreachable before, it is closed with a :class:`ResourceWarning`.
+    exits. If it and everything made from it become unreachable before, it is closed with a :class:`ResourceWarning`,
+    unless a guard that was dropped still holds a lock.
     """
 
     _mutex_class = Mutex
@@ -289,8 +290,8 @@ class Client(
         """Writes the pending additions of striped counters, and ends the session, which releases all its locks.
 
         Functions that run under its locks, and ``with`` blocks of other threads or tasks, first get the grace period
-        to end. If such a function calls this method, even from a signal handler, the session ends when the function
-        does.
+        to end. If they take longer, this method returns, but their locks stay until they end. If such a function calls
+        this method, even from a signal handler, the session ends when the function does.
 
         Operations in progress raise :class:`~zkcoord.ClosedError`. If no server answers, it waits for a second, or for
         a session timeout if there is something to write; the servers then end the session by its timeout. May be called

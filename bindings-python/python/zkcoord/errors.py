@@ -59,7 +59,10 @@ class SessionExpired(ZkcoordError, ConnectionError, code="SESSION_EXPIRED"):
 
 
 class LockLost(ZkcoordError, code="LOCK_LOST"):
-    """The guard no longer holds its lock, or the client cannot be sure that it does."""
+    """The guard no longer holds its lock, or the client cannot be sure that it does.
+
+    From a release or the end of a block, it does not undo the work, which may be complete.
+    """
 
 
 class NotAuthorized(ZkcoordError, PermissionError, code="NOT_AUTHORIZED"):

@@ -39,8 +39,7 @@ class Shards(ShardsOperations):
         """Joins as a worker, and calls ``fn(shard, guard)`` for each shard that it gets, each on a thread of its own.
 
         - If the shard moves or is lost, ``guard.lost`` is set. ``fn`` must end, and an exception then goes to stderr.
-          The next owner waits for that, for the grace period at most. During a move, guarded writes
-          still succeed.
+          The next owner waits for that. During a move, guarded writes still succeed.
         - If ``fn`` returns earlier, it is called again with a new guard, at most once a second.
         - If ``fn`` raises earlier, this worker leaves, so that others take its shards, and this method raises it.
         - :meth:`leave` ends it. Whatever ends it, it waits until all calls of ``fn`` have returned.

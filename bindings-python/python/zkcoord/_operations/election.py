@@ -73,7 +73,7 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
         """Ends every :meth:`run` of this object. Makes no request, and may be called by any thread.
 
         If one of them leads, its guard is lost at once, and the next candidate leads when its function has
-        returned, after the grace period at the latest.
+        returned.
 
         Returns:
             ``True`` if this object led.

@@ -52,8 +52,7 @@ class ShardsOperations(Recipe[_zkcoord.Shards]):
     def leave(self) -> None:
         """Ends every :meth:`run` of this object. Does not wait, and may be called by any thread or a signal handler.
 
-        The guards of its shards are lost. Another worker gets each shard when its function has returned, after
-        the grace period at the latest.
+        The guards of its shards are lost. Another worker gets each shard when its function has returned.
         """
         self._native.leave()
 
