@@ -91,9 +91,8 @@ class WaitStats(_Estimated):
 
     def __getstate__(self) -> dict[str, object]:
         # Copies keep the estimate, which the state of a dataclass would leave out.
-        return {it.name: getattr(self, it.name) for it in fields(self)} | {
-            "_estimate": self._mean_and_stddev()
-        }
+        state = {it.name: getattr(self, it.name) for it in fields(self)}
+        return {**state, "_estimate": self._mean_and_stddev()}
 
     def __setstate__(self, state: dict[str, object]) -> None:
         for name, value in state.items():
