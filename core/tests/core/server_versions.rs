@@ -158,7 +158,8 @@ fn clickhouse_keeper_is_refused_by_name() {
     assert!(!proxy.frames().iter().any(|frame| frame.path.is_some()), "it is asked for no node");
 
     let login = Client::builder(proxy.address()).sasl(Sasl::digest("user", "password")).connect().wait();
-    assert!(login.unwrap_err().message().starts_with(&named));
+    let error = login.unwrap_err();
+    assert!(error.message().starts_with(&named), "{error}");
 }
 
 #[test]

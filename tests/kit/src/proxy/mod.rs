@@ -141,7 +141,8 @@ impl Proxy {
     pub fn imitate(&self, server: Imitation) {
         self.shared.change(|state| {
             match server {
-                Imitation::Keeper => state.closing.push(wire::code::SASL),
+                // Let the server close the connection, because the handshake's response must arrive first.
+                Imitation::Keeper => state.hidden.push(wire::code::SASL),
                 Imitation::ZooKeeper34 => state.hidden.extend(Imitation::AFTER_3_4),
             }
             state.imitation = Some(server);
