@@ -7,8 +7,6 @@ import subprocess
 import sys
 from contextlib import suppress
 
-from zkcoord.cli import descendants
-
 # The last line on stdin is the group, or empty once that is gone. If stdin closes, this process has ended in some way.
 # Until the descendants in other groups are killed, the group is only stopped, so that it still leads to its children.
 # The stop waits briefly until this process has exited: the kernel sends SIGHUP to a stopped group that is orphaned.
@@ -35,7 +33,8 @@ class Watchdog:
 
     def __init__(self, run_id: str) -> None:
         # These are not arguments, or `pkill -f python` would kill the watchdog along with this process.
-        paths = {"python": sys.executable if sys.platform == "linux" else "", "killer": descendants.__file__}
+        killer = os.path.join(os.path.dirname(__file__), "descendants.py")
+        paths = {"python": sys.executable if sys.platform == "linux" else "", "killer": killer}
         self._shell = subprocess.Popen(
             ["/bin/sh", "-c", _SCRIPT, "zkcoord-watchdog", str(os.getsid(0)), run_id],
             env={**os.environ, **paths},
