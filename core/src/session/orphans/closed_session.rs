@@ -43,7 +43,7 @@ impl ClosedSession {
         join_all(self.in_use.iter().map(|node| node.clone().unused())).await;
     }
 
-    /// Deletes the nodes that no code needs (step 2). Fails if the link ends.
+    /// Deletes the nodes that no code needs, including late ones (step 2, `late_creates.rs`). Fails if the link ends.
     pub(in crate::session) async fn delete_others(&self, link: &Link) -> Result<(), Fault> {
         ignore_refusal(link.quorum_sync_once().await)?;
         let mut listings = BTreeMap::new();
@@ -54,6 +54,13 @@ impl ClosedSession {
             }
             paths.retain(|path| self.in_use.iter().all(|node| **node.node() != **path));
             try_join_all(paths.iter().map(|path| delete_owned(link, path))).await?;
+        }
+        let late_creates = &self.in_use[0].session().late_creates;
+        for directory in late_creates.directories() {
+            let names = ignore_refusal(link.children(directory.as_str()).await)?.unwrap_or_default();
+            for name in late_creates.filter_late(&directory, &names) {
+                delete_owned(link, &directory.child(&name)).await?;
+            }
         }
         Ok(())
     }

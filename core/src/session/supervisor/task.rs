@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use futures_util::future::{FutureExt, maybe_done, pending, select};
+use futures_util::future::{FutureExt, TryFutureExt, maybe_done, pending, select};
 
 use super::{CurrentSession, Supervisor};
 use crate::error::{Error, ErrorCode, Result, shown};
@@ -190,7 +190,7 @@ impl Supervisor {
                 biased;
                 _ = &mut is_over => break,
                 next = self.reconnect(&link, &mut backoff) => next,
-                never = deleting.then(|_until_the_next_link| pending()) => never,
+                never = deleting.inspect_err(|_| link.cut()).then(|_| pending()) => never,
                 never = &mut is_late => never,
             };
             let Some(next) = next else { return };
