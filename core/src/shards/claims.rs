@@ -94,7 +94,8 @@ impl Claims {
             let node = guard.hold()?.held_node().clone();
             let grace = async {
                 node.retention_ended().await;
-                node.grace_ended().await;
+                node.clone().grace_ended().await;
+                node.code_ended().await;
             };
             let retry = tokio::select! {
                 biased;

@@ -14,8 +14,8 @@
 //! 6. Give up each shard that the plan has taken away: leave its queue, or report the loss of its guard. The node is deleted when the
 //!    guard is released, or after the grace period.
 //! 7. A worker that leaves while functions still run joins the group `<path>/draining` first, and stays there until they have ended.
-//! 8. A worker whose function outlasts its grace period announces that, and all others queue for that shard until the function
-//!    has ended (`stalled.rs`).
+//! 8. A worker whose function outlasts its node, as after `max_hold`, announces that, and all others queue for that shard until the
+//!    function has ended (`stalled.rs`).
 //!
 //! Only the mutexes keep a shard from having two owners, so a worker with an old plan does no harm. Workers never wait for each other
 //! in a circle: all come to read the last plan, and step 6 waits for no other worker.
@@ -65,7 +65,7 @@ const LOCKS: &str = "locks";
 ///
 /// Each shard is a lock: it never has two owners, and its [`Guard`] has a fencing token and reports a loss in time. When a worker joins or
 /// leaves, as few shards move as possible. The guard of a shard that moves is lost with [`Loss::Resigned`](crate::Loss::Resigned). The next
-/// owner gets the shard when that guard has been released or dropped, and after the grace period at the latest.
+/// owner gets the shard when the function has ended.
 ///
 /// # Examples
 /// ```no_run

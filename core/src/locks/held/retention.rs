@@ -84,7 +84,7 @@ impl HeldNode {
     }
 
     /// Waits until the lost node need no longer stay for its code.
-    pub(super) async fn code_ended(&self) {
+    pub(crate) async fn code_ended(&self) {
         if self.is_kept() {
             Box::pin(self.keep_while(State::is_kept)).await;
         }
