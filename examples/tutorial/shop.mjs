@@ -29,15 +29,22 @@ export function createShop(client, file = 'shop.db') {
 }
 
 /** Resolves to the order's receipt, or to null if a later holder has taken over. */
-export function pay(shop, order) {
+export async function pay(shop, order) {
+  let saved = null
   const work = async (guard) => {
     const [claimed] = shop.sql(CLAIM, order, guard.token)
-    if (!claimed) return null
+    if (!claimed) return
     guard.check()
     const receipt = claimed.receipt ?? (await shop.charge(order))
-    return shop.sql(SAVE, receipt, order, guard.token).length ? receipt : null
+    if (shop.sql(SAVE, receipt, order, guard.token).length) saved = receipt
   }
-  return shop.client.mutex(`/locks/orders/${order}`).run(work, { timeout: shop.timeout })
+  try {
+    await shop.client.mutex(`/locks/orders/${order}`).run(work, { timeout: shop.timeout })
+  } catch (error) {
+    // The release can report a loss after the receipt is saved.
+    if (!(error instanceof LockLostError)) throw error
+  }
+  return saved
 }
 
 /** Takes one of the user's permits. */
@@ -59,7 +66,6 @@ function createApp(shop) {
       return receipt ? response.json({ receipt }) : response.sendStatus(409)
     } catch (error) {
       if (error instanceof AcquireTimeoutError) return response.sendStatus(error.unreachable ? 503 : 409)
-      if (error instanceof LockLostError) return response.sendStatus(409)
       throw error
     }
   })

@@ -6,7 +6,7 @@ import sqlite3
 import threading
 import uuid
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager, closing
+from contextlib import asynccontextmanager, closing, suppress
 from dataclasses import dataclass
 from typing import Annotated, Any
 
@@ -44,13 +44,14 @@ class Shop:
 
 def pay(shop: Shop, order: int) -> str | None:
     """Returns the order's receipt, or None if a later holder has taken over."""
-    with shop.client.mutex(f"/locks/orders/{order}").acquire(timeout=shop.timeout) as guard:
-        claimed = shop.sql(CLAIM, order, guard.token)
-        if not claimed:
-            return None
-        guard.check()
-        receipt = claimed[0][0] or shop.charge(order)
-        return receipt if shop.sql(SAVE, receipt, order, guard.token) else None
+    mutex, saved = shop.client.mutex(f"/locks/orders/{order}"), None
+    # The release can raise LockLost after the receipt is saved.
+    with suppress(zkcoord.LockLost), mutex.acquire(timeout=shop.timeout) as guard:
+        if claimed := shop.sql(CLAIM, order, guard.token):
+            guard.check()
+            receipt = claimed[0][0] or shop.charge(order)
+            saved = receipt if shop.sql(SAVE, receipt, order, guard.token) else None
+    return saved
 
 
 def is_allowed(shop: Shop, user: str) -> bool:
@@ -87,8 +88,6 @@ def create_app(shop: Shop) -> FastAPI:
             receipt = pay(shop, order)
         except zkcoord.AcquireTimeout as error:
             raise HTTPException(503 if error.unreachable else 409) from None
-        except zkcoord.LockLost:
-            receipt = None
         if receipt is None:
             raise HTTPException(409)
         return {"receipt": receipt}

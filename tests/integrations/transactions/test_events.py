@@ -1,4 +1,4 @@
-"""Runs each recipe that serves requests through five events. All recipes meet an event together, to share its waits."""
+"""Runs each recipe that serves requests through six events. All recipes meet an event together, to share its waits."""
 
 import functools
 import time
@@ -28,6 +28,11 @@ def zookeeper_restarts(each: Each, zookeeper: ZooKeeper) -> None:
     zookeeper.wait_ready()
 
 
+def session_expires(each: Each, zookeeper: ZooKeeper) -> None:
+    """The commit can no longer be stopped, so only the release learns of the loss."""
+    each(Trial.begin, lambda trial: trial.expire_session(zookeeper), Trial.resume, Trial.expect_success)
+
+
 def database_drops(each: Each, _: ZooKeeper) -> None:
     each(Trial.begin, Trial.drop_connections, Trial.resume)
 
@@ -51,13 +56,15 @@ MOMENTS: dict[Event, tuple[str, ...]] = {
     request_times_out: ("queue", "statement", "commit"),
     caller_leaves: ("queue", "statement", "commit"),
     zookeeper_restarts: ("statement", "commit"),
+    session_expires: ("commit",),
 }
 
 
 def applies(event: Event, moment: str, recipe: Recipe) -> bool:
     if not recipe.has_database:
         return event is zookeeper_restarts and moment == "statement"
-    return not ((moment == "queue" and not recipe.lock) or (moment == "commit" and recipe.body))
+    needs_lock = moment == "queue" or event is session_expires
+    return not ((needs_lock and not recipe.lock) or (moment == "commit" and recipe.body))
 
 
 CASES = [

@@ -14,6 +14,7 @@ import psycopg
 import zkcoord
 from processes import free_port
 from recipes import Recipe, serving, write_project
+from zkcoord_testkit import ZooKeeper
 
 OPENING_BALANCE = 100
 # Well above the timeouts of the recipes.
@@ -129,6 +130,16 @@ class Trial:
     def expect_rollback(self) -> None:
         if self.service.recipe.checks_guard and self.moment == "statement":
             assert self.answers == [503], f"a lock lost before the commit is answered with {self.answers}"
+
+    def expect_success(self) -> None:
+        assert self.answers[-1] in SUCCESS, f"a committed request is answered with {self.answers}"
+
+    def expire_session(self, zookeeper: ZooKeeper) -> None:
+        mutex = self.mutex
+        assert mutex
+        [holder] = mutex.inspect()
+        zookeeper.expire(holder.session_id)
+        wait_until(lambda: not mutex.inspect(), "the session has expired")
 
     def call_during_the_outage(self) -> None:
         status = self.answer(self.service.send())
