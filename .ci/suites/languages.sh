@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Programs in all languages share locks, leaders, shards and jobs, and must behave alike. See tests/languages/README.md.
 #
-#     .ci/suites/languages.sh [TEST]...    TEST is kill, election, shards, restart, outcomes, endings, stopping, service or paid_api; the default is all
+#     .ci/suites/languages.sh [TEST]...    TEST is kill, election, shards, restart, outcomes, endings, stopping, service, deploy or paid_api; the default is all
 #     .ci/suites/languages.sh quick|slow   the part of that for `make test`, or the rest
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 quick=(kill election shards)
-slow=(restart outcomes endings stopping service paid_api)
+slow=(restart outcomes endings stopping service deploy paid_api)
 case ${1:-} in
 quick) set -- "${quick[@]}" ;;
 slow) set -- "${slow[@]}" ;;
@@ -29,7 +29,7 @@ export CANDIDATE_C=$target/debug/candidate-c CANDIDATE_RUST=$target/debug/candid
 export OUTCOMES_RUST=$target/debug/outcomes-rust OUTCOMES_CPP=$target/debug/outcomes-cpp SERVICE_CPP=$target/debug/service-cpp
 export RESTART_C=$target/debug/restart-c RESTART_CPP=$target/debug/restart-cpp RESTART_RUST=$target/debug/restart-rust
 export ENDINGS_RUST=$target/debug/endings-rust ENDINGS_CPP=$target/debug/endings-cpp
-export STOPPING_RUST=$target/debug/stopping-rust STOPPING_CPP=$target/debug/stopping-cpp
+export STOPPING_RUST=$target/debug/stopping-rust STOPPING_CPP=$target/debug/stopping-cpp DEPLOY_CPP=$target/debug/deploy-cpp
 for test in "$@"; do
     count "$test" node --test --test-reporter=spec "tests/languages/$test.test.mjs"
 done

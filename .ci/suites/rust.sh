@@ -20,7 +20,7 @@ quick_without_nextest() {
     cargo_test --lib --bins --test layers --
     cargo_test --test core --test limits -- --skip={leaves_a_backlog,load::,counter_crowded::} \
         --skip={containers,group_commit,lease,new_paths,directory_data,sasl,scenarios,server_versions,stored,tls,tls_files}::
-    cargo_test --test core --test faults --test interop -- {lost_guards,reconnect,counter_sessions}:: curators_mutexes_and_ours \
+    cargo_test --test core --test faults --test interop -- {lost_guards,overruns,unseen_losses,reconnect,counter_sessions}:: curators_mutexes_and_ours \
         eight_waiters_survive_the_leader holders_beside_a_replaced_leader tls::a_client_with_a_certificate_locks_and_counts
 }
 

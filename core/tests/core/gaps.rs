@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, start_waiting};
-use zkcoord::{Client, Guard, Op};
+use zkcoord::{Client, ErrorCode, Guard, Op};
 use zkcoord_testkit::{Frame, Op as Request, Proxy, eventually};
 
 /// The queue of `/lock`, and a client that takes part in it.
@@ -213,7 +213,7 @@ fn a_lock_held_in_a_deleted_directory_proves_nothing_in_its_successor() {
     queue.join(0..1);
     let own = queue.wait_behind(1);
     assert!(former.node().ends_with("-0000000001"));
-    former.release().wait().unwrap();
+    assert_eq!(former.release().wait().unwrap_err().code(), ErrorCode::LockLost);
     queue.join(2..4);
     let mut waiter = queue.wait_behind(4);
     drop(own);

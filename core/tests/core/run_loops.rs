@@ -64,17 +64,6 @@ fn a_close_waits_for_the_leader_which_stores_its_checkpoint_and_counts_no_loss()
     assert!(!losses.is_empty() && losses.iter().all(|line| line.ends_with(" 0")), "{losses:?}");
 }
 
-#[test]
-fn a_close_gives_up_on_a_function_after_the_grace_period() {
-    let sandbox = Sandbox::new();
-    let client = sandbox.client_with(&shared().hosts(), SHORT_SESSION);
-    let worker = client.shards("/shards", 1).run_loop(OnError::Stop).unwrap();
-    let (_hanging, began) = (start(&worker), Instant::now());
-    client.close().timeout(TIMEOUT).wait().unwrap();
-    assert!(began.elapsed() >= SHORT_SESSION * 3 / 8);
-    sandbox.await_children("/shards/locks/0", 0);
-}
-
 #[tokio::test]
 async fn a_job_that_closes_its_client_keeps_its_lock_and_counts() {
     let sandbox = Sandbox::new();
@@ -195,10 +184,9 @@ fn a_new_count_waits_for_an_old_function_beyond_its_grace_period() {
     let (work, guard) = start(&old);
     old.leave();
     sandbox.await_children("/shards/workers", 0);
-    sandbox.await_children("/shards/locks/0", 0);
-    assert_eq!(guard.create("/late", "").wait().unwrap_err().code(), ErrorCode::LockLost);
     let new = sandbox.client().shards("/shards", 2).run_loop(OnError::Stop).unwrap();
-    assert!(offers_nothing_for(&new, Duration::from_secs(1)));
+    assert!(offers_nothing_for(&new, SHORT_SESSION * 3 / 8 + Duration::from_secs(1)));
+    guard.create("/checkpoint", "").wait().unwrap();
     work.complete(WorkOutcome::Returned);
     drop(start(&new));
     sandbox.await_children("/shards/draining", 0);

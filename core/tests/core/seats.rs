@@ -6,7 +6,7 @@ use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
 use crate::support::{DEADLINE, Sandbox, TIMEOUT, granted, is_waiting, settle, start_waiting, while_paused};
-use zkcoord::{AcquireOptions, Client, Error, Guard, Op};
+use zkcoord::{AcquireOptions, Client, Error, ErrorCode, Guard, Op};
 use zkcoord_testkit::{self as kit, eventually};
 
 /// Returns the holder of `/lock` and `count` tasks of the same client that wait for it, each behind the one before.
@@ -72,7 +72,7 @@ fn a_release_in_a_deleted_directory_grants_nothing_in_its_successor() {
     assert_eq!(number(&holder), number(&former));
     let mut waiter = start_waiting(&client.mutex("/lock"), 1).remove(0);
     sandbox.await_children("/lock", 2);
-    former.release().wait().unwrap();
+    assert_eq!(former.release().wait().unwrap_err().code(), ErrorCode::LockLost);
     assert!(is_waiting(&mut waiter), "{} still holds", holder.node());
     holder.release().wait().unwrap();
     assert_only_holder(&sandbox, &granted(&mut waiter));

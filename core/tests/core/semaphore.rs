@@ -157,6 +157,7 @@ fn a_waiter_acquires_after_an_outage_longer_than_its_lease() {
     proxy.stall(true);
     assert!(eventually(TIMEOUT, || !probe.is_held()), "the lease has ended");
     proxy.stall(false);
+    drop(probe);
     sandbox.await_children("/probe", 0);
     assert_eq!(sandbox.children("/sem/locks"), queued, "the waiter keeps its place");
     taken.release().wait().unwrap();

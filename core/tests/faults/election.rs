@@ -10,10 +10,10 @@ use zkcoord_testkit::{Observer, ZooKeeper, eventually};
 
 const CANDIDATES: usize = 5;
 
-/// Leads whenever elected, and keeps every lost guard. The leader writes its token as long as the server accepts that.
+/// Leads whenever elected, and keeps every lost guard while it campaigns again. The leader writes its token as long as the server accepts that.
 fn run_for_leader(hosts: &str, number: usize, writes: &AtomicU64, stop: &AtomicBool) {
     let client = Client::builder(hosts).session_timeout(SHORT_SESSION).connect().wait().unwrap();
-    let mutex = client.mutex("/election").handoff([0, 3][number % 2]);
+    let mutex = client.mutex("/election").handoff([0, 3][number % 2]).asked_by(unique_owner());
     let mut lost = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let Ok(guard) = mutex.acquire().timeout(Duration::from_millis(500)).wait() else { continue };
@@ -84,8 +84,6 @@ fn a_leader_does_not_lead_again_once_a_check_or_a_write_has_failed() {
     let [asking, checking, writing, waiting, late] = ["/a", "/b", "/c", "/d", "/e"].map(|path| {
         let election = client.election(path);
         let guard = granted(&mut election.campaign());
-        // The code below is outside of this block, as a thread of a pool is.
-        guard.start_block(unique_owner(), unique_owner()).unwrap();
         (election, guard)
     });
     let write = |guard: &Guard| guard.create("/progress", "").timeout(TIMEOUT);

@@ -138,7 +138,7 @@ fn nodes_that_are_lost_given_up_or_deleted_by_others_count_no_more() {
 
     let unnoticed = small.acquire("/unnoticed");
     sandbox.observer.delete(&sandbox.path(unnoticed.node())).unwrap();
-    unnoticed.release().wait().unwrap();
+    assert_eq!(unnoticed.release().wait().unwrap_err().code(), ErrorCode::LockLost);
 
     let held = small.acquire("/queue");
     let waiting = start_waiting(&client.mutex("/queue"), 3);

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex as StdMutex};
 
 use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, start_waiting};
-use zkcoord::{Guard, Loss};
+use zkcoord::{ErrorCode, Guard, Loss};
 use zkcoord_testkit::{Op as Request, eventually, shared};
 
 #[test]
@@ -101,7 +101,9 @@ fn contenders_whose_session_expires_overlap_only_with_lost_guards() {
                         drop(shared().expire(client.session_id().unwrap()));
                     }
                     inside.lock().unwrap().take_if(|now| Arc::ptr_eq(now, &guard));
-                    guard.release().timeout(TIMEOUT).wait().unwrap();
+                    if let Err(error) = guard.release().timeout(TIMEOUT).wait() {
+                        assert_eq!(error.code(), ErrorCode::LockLost);
+                    }
                 }
             });
         }

@@ -1,12 +1,11 @@
-//! Guards that are lost because their lease ended, while their session lives on: no client waits for their nodes, although
-//! the guards are kept.
+//! Guards that are lost while their session lives on, and how long their nodes stay.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, mpsc};
 use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
-use zkcoord::{Client, ErrorCode, Guard, Loss, Op, State};
+use zkcoord::{Client, ErrorCode, Guard, Loss, Op, State, unique_owner};
 use zkcoord_testkit::{Proxy, eventually, shared};
 
 /// A way to acquire one kind of lock, and the directory of its nodes.
@@ -56,40 +55,95 @@ fn keep_lost(guard: &Guard, may_return: &Arc<AtomicBool>) {
     guard.on_lost(wait).unwrap();
 }
 
+/// Asserts that `who` cannot take the lock of this number at once.
+fn assert_taken(who: &Client, number: usize) {
+    let tried = LOCKS[number].1(who, &path(number)).timeout(Duration::ZERO).wait();
+    assert_eq!(tried.map(drop).map_err(|error| error.code()), Err(ErrorCode::Timeout), "{number}");
+}
+
 #[test]
-fn a_client_that_keeps_its_lost_guards_acquires_again_and_so_does_every_other() {
+fn a_lost_lock_stays_until_its_guard_is_released() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let (client, rival) = (sandbox.client_with(&proxy.address(), OUTLASTING_SESSION), sandbox.client());
-    let acquire = |client: &Client, number: usize| LOCKS[number].1(client, &path(number)).timeout(TIMEOUT);
-    let mut lost = Vec::new();
-    for who in [&client, &rival] {
-        let guards: Vec<_> = (0..LOCKS.len()).map(|it| acquire(&client, it).wait().unwrap()).collect();
-        end_lease(&client, &proxy, &guards);
+    let guards = acquire_all(&client);
+    guards.iter().for_each(|guard| guard.on_lost(drop).unwrap());
+    end_lease(&client, &proxy, &guards);
+    assert!(guards.iter().all(|guard| guard.check().is_err()));
+    std::thread::sleep(OUTLASTING_SESSION / 2);
 
-        for (number, before) in guards.iter().enumerate() {
-            let guard = acquire(who, number).wait().unwrap();
-            assert!(guard.is_held() && !before.is_held() && guard.token() > before.token());
-            let nodes = sandbox.children(&format!("{}{}", path(number), LOCKS[number].0));
-            assert_eq!(
-                nodes.len(),
-                guard.tokens().unwrap().len().min(if number == 7 { 3 } else { 1 }),
-                "{nodes:?}"
-            );
-            before.release().timeout(Duration::ZERO).wait().unwrap();
-            assert!(guard.is_held(), "the release of a lost guard changes nothing");
-            guard.release().timeout(TIMEOUT).wait().unwrap();
-        }
-
-        lost.extend(guards);
-    }
-    for (number, (directory, _)) in LOCKS.iter().enumerate() {
-        sandbox.await_children(&format!("{}{directory}", path(number)), 0);
+    for (number, lost) in guards.iter().enumerate() {
+        assert_taken(&rival, number);
+        lost.release().timeout(TIMEOUT).wait().unwrap();
+        let next = granted(&mut LOCKS[number].1([&rival, &client][number % 2], &path(number)));
+        assert!(next.is_held() && next.token() > lost.token());
     }
 }
 
 #[test]
-fn a_reader_that_lost_its_lock_is_in_no_writers_way() {
+fn max_hold_frees_a_lost_lock_whose_guard_is_kept() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let guards = acquire_all(&client);
+    guards.iter().for_each(|guard| guard.max_hold(OUTLASTING_SESSION).unwrap());
+    end_lease(&client, &proxy, &guards);
+    drop(acquire_all(&sandbox.client()));
+}
+
+#[test]
+fn a_lost_mutex_with_a_bare_guard_yields_only_to_the_caller_that_acquired_it() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let mutexes: [&dyn Fn(u64) -> Op<Guard>; 6] = [
+        &|caller| client.mutex("/asked").asked_by(caller).acquire(),
+        &|caller| client.mutex("/handoff").handoff(5).asked_by(caller).acquire(),
+        &|caller| client.mutex("/owned").owned_by(caller).acquire(),
+        &|caller| client.reentrant_mutex("/reentrant").owned_by(caller).acquire(),
+        &|caller| client.multi_mutex(["/a", "/b"]).asked_by(caller).acquire(),
+        &|caller| client.election("/leader").campaign_as(caller),
+    ];
+    let guards = mutexes.map(|acquire| granted(&mut acquire(1)));
+    end_lease(&client, &proxy, &guards);
+    for (acquire, lost) in mutexes.iter().zip(&guards) {
+        let other = acquire(2).timeout(Duration::from_millis(200)).wait();
+        assert_eq!(other.unwrap_err().code(), ErrorCode::Timeout, "{}", lost.node());
+        let again = granted(&mut acquire(1));
+        lost.release().timeout(TIMEOUT).wait().unwrap();
+        assert!(again.is_held() && again.token() > lost.token());
+    }
+}
+
+#[test]
+fn a_caller_whose_lost_lock_must_stay_gets_an_error_instead_of_waiting_for_itself() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let locks: [(&dyn Fn() -> Op<Guard>, _, _); 4] = [
+        (&|| client.mutex("/asked").asked_by(1).acquire(), true, ErrorCode::WouldDeadlock),
+        (&|| client.mutex("/owned").owned_by(1).acquire(), true, ErrorCode::WouldDeadlock),
+        (&|| client.reentrant_mutex("/reentrant").owned_by(1).acquire(), true, ErrorCode::LockLost),
+        (&|| client.rw_lock("/write").owned_by(1).write().acquire(), false, ErrorCode::WouldDeadlock),
+    ];
+    let guards = locks.map(|(acquire, has_block, _)| {
+        let guard = granted(&mut acquire());
+        if has_block {
+            guard.start_block(unique_owner(), 1).unwrap();
+        }
+        guard
+    });
+    end_lease(&client, &proxy, &guards);
+    for ((acquire, _, code), lost) in locks.into_iter().zip(guards) {
+        assert_eq!(acquire().timeout(TIMEOUT).wait().unwrap_err().code(), code, "{}", lost.node());
+        assert!(sandbox.observer.exists(&sandbox.path(lost.node())).unwrap().is_some());
+        drop(lost);
+        assert!(granted(&mut acquire()).is_held());
+    }
+}
+
+#[test]
+fn a_reader_that_lost_its_lock_keeps_writers_out_until_its_release() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
@@ -101,15 +155,14 @@ fn a_reader_that_lost_its_lock_is_in_no_writers_way() {
         write,
     ];
     end_lease(&client, &proxy, &guards);
-    for path in ["/lock", "/downgraded"] {
-        let again = client.rw_lock(path).write().acquire().timeout(TIMEOUT).wait().unwrap();
-        assert!(again.is_held());
-        assert_eq!(sandbox.children(path).len(), 1);
-    }
+    let mut writers = ["/lock", "/downgraded"].map(|path| client.rw_lock(path).write().acquire());
+    assert!(writers.iter_mut().all(|writer| writer.wait_for(Duration::from_millis(200)).is_none()));
+    drop(guards);
+    assert!(writers.each_mut().map(granted).iter().all(Guard::is_held));
 }
 
 #[test]
-fn a_client_that_asks_again_does_not_wait_for_its_lost_node() {
+fn a_client_that_has_released_its_lost_guard_does_not_wait_for_the_old_node() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
@@ -117,8 +170,9 @@ fn a_client_that_asks_again_does_not_wait_for_its_lost_node() {
     drop(acquire_all(&client));
     let guards = acquire_all(&client);
     end_lease(&client, &proxy, &guards);
-    for (number, (_, acquire)) in LOCKS.iter().enumerate() {
-        let again = acquire(&client, &path(number)).timeout(Duration::ZERO).wait();
+    for (number, lost) in guards.into_iter().enumerate() {
+        drop(lost);
+        let again = LOCKS[number].1(&client, &path(number)).timeout(Duration::ZERO).wait();
         assert!(again.is_ok(), "{number}: {again:?}");
     }
 }
@@ -141,8 +195,7 @@ fn no_call_of_its_own_client_deletes_a_lost_node_before_the_callback_has_returne
     }
     let mut again = Vec::new();
     for (number, (_, acquire)) in LOCKS.iter().enumerate() {
-        let tried = acquire(&client, &path(number)).timeout(Duration::ZERO).wait();
-        assert_eq!(tried.map(drop).map_err(|error| error.code()), Err(ErrorCode::Timeout), "{number}");
+        assert_taken(&client, number);
         again.push(acquire(&client, &path(number)));
         assert!(is_waiting(&mut again[number]), "{number}");
     }

@@ -43,6 +43,7 @@ fn the_first_waiter_stays_the_first_when_its_lease_ends() {
     proxy.stall(true);
     assert_eq!(leased.lost().timeout(TIMEOUT).wait().unwrap(), Loss::LeaseEnded);
     proxy.stall(false);
+    drop(leased);
     sandbox.await_children("/leased", 0);
     assert_eq!(first.session_id().unwrap(), session, "the session lives");
 
@@ -85,7 +86,7 @@ fn a_client_at_a_slow_server_keeps_only_the_locks_that_it_is_using() {
     let mut unconfirmed = slow.mutex("/write").acquire();
     assert!(is_waiting(&mut unconfirmed));
     assert_eq!(told.lost().timeout(TIMEOUT).wait().unwrap(), Loss::LeaseEnded);
-    drop((released, held));
+    drop((released, told, held));
 
     let take = |acquire: Op<Guard>| acquire.timeout(TIMEOUT * 2).wait().unwrap();
     let held = LOCKS.map(|(_, acquire)| take(acquire(&healthy)));

@@ -11,12 +11,14 @@ from zkcoord import aio
 
 
 async def uninterrupted(coroutine):
-    """Delays a cancellation until the coroutine has finished, or until the grace period ends with another."""
+    """Delays a cancellation until the coroutine has finished."""
     task = asyncio.create_task(coroutine)
     try:
         await asyncio.shield(task)
     finally:
-        await task
+        while not task.done():
+            with suppress(asyncio.CancelledError):
+                await asyncio.wait([task])
 
 
 async def until_closed(run):

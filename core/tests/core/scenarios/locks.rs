@@ -183,7 +183,7 @@ fn several_locks_are_released_although_one_of_their_nodes_is_gone() {
         let both = client.multi_mutex(["/a", "/b"]).acquire().timeout(TIMEOUT).wait().unwrap();
         let [node] = &sandbox.children(path)[..] else { panic!("one node in {path}") };
         sandbox.observer.delete(&sandbox.path(&format!("{path}/{node}"))).unwrap();
-        both.release().wait().unwrap();
+        assert_eq!(both.release().wait().unwrap_err().code(), ErrorCode::LockLost);
         sandbox.await_children("/a", 0);
         sandbox.await_children("/b", 0);
     }

@@ -119,6 +119,7 @@ fn a_semaphore_works_again_when_two_of_three_servers_return() {
         zookeeper.kill(node).unwrap();
     }
     held.lost().timeout(TIMEOUT).wait().unwrap();
+    drop(held);
     assert!(take_granted(&mut waiting).is_empty(), "no permit is granted while no server runs");
     for node in 0..2 {
         zookeeper.start_node(node).unwrap();

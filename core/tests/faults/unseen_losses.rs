@@ -1,0 +1,108 @@
+//! What the release of a lock reports if the program has not noticed its loss.
+
+use std::time::Duration;
+
+use zkcoord::{Client, ErrorCode, Guard, Op};
+use zkcoord_testkit::{Op as Request, eventually, shared};
+
+use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted};
+
+const LOCKS: [fn(&Client, &str) -> Op<Guard>; 6] = [
+    |client, path| client.mutex(path).acquire(),
+    |client, path| client.reentrant_mutex(path).owned_by(1).acquire(),
+    |client, path| client.rw_lock(path).read().acquire(),
+    |client, path| client.semaphore(path, 3).acquire(2),
+    |client, path| client.multi_mutex([format!("{path}/a"), format!("{path}/b")]).acquire(),
+    |client, path| client.election(path).campaign(),
+];
+
+fn acquire_all(client: &Client, directory: &str) -> Vec<Guard> {
+    let paths = (0..).map(|number| format!("{directory}/{number}"));
+    LOCKS.iter().zip(paths).map(|(acquire, path)| granted(&mut acquire(client, &path))).collect()
+}
+
+fn release(guard: &Guard) -> zkcoord::Result<()> {
+    guard.release().timeout(TIMEOUT).wait()
+}
+
+fn assert_reported_once(guards: &[Guard], cause: &str) {
+    for guard in guards {
+        let error = release(guard).expect_err(guard.node());
+        assert!(error.code() == ErrorCode::LockLost && error.message().contains(cause), "{error}");
+        release(guard).unwrap();
+    }
+}
+
+#[test]
+fn a_deleted_node_is_reported() {
+    let sandbox = Sandbox::new();
+    let guards = acquire_all(&sandbox.client(), "/locks");
+    for guard in &guards {
+        let (node, _) = guard.tokens().unwrap().pop().unwrap();
+        sandbox.observer.delete(&sandbox.path(&node)).unwrap();
+    }
+    assert_reported_once(&guards, "deleted");
+}
+
+#[test]
+fn max_hold_is_reported() {
+    let sandbox = Sandbox::new();
+    let guards = acquire_all(&sandbox.client(), "/locks");
+    for guard in &guards {
+        guard.max_hold(Duration::ZERO).unwrap();
+        assert!(eventually(TIMEOUT, || sandbox
+            .observer
+            .exists(&sandbox.path(guard.node()))
+            .unwrap()
+            .is_none()));
+    }
+    assert_reported_once(&guards, "max_hold");
+}
+
+#[test]
+fn an_expiry_is_reported_unless_a_check_or_a_listener_has_done_so() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let [unaware, checked, listened] = ["/a", "/b", "/c"].map(|directory| acquire_all(&client, directory));
+    let lost: Vec<_> = listened.iter().map(Guard::lost).collect();
+    shared().expire(client.session_id().unwrap()).unwrap();
+    lost.into_iter().for_each(|lost| _ = lost.timeout(TIMEOUT).wait().unwrap());
+    assert!(checked.iter().all(|guard| !guard.is_held()));
+    assert_reported_once(&unaware, "session");
+    checked.iter().chain(&listened).for_each(|guard| release(guard).unwrap());
+}
+
+#[test]
+fn a_lapse_is_not_reported_even_if_no_server_answers() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let [during, after] = ["/a", "/b"].map(|directory| acquire_all(&client, directory));
+    let probe = granted(&mut client.mutex("/probe").acquire());
+    proxy.stall(true);
+    probe.lost().timeout(TIMEOUT).wait().unwrap();
+    during.iter().for_each(|guard| release(guard).unwrap());
+    proxy.stall(false);
+    let _renewed = granted(&mut client.mutex("/renewed").acquire());
+    after.iter().for_each(|guard| release(guard).unwrap());
+}
+
+#[test]
+fn a_repeated_delete_is_not_mistaken_for_a_deleted_node() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let guard = granted(&mut client.mutex("/lock").acquire());
+    let rule = proxy.swallow_reply(Request::Delete, 1);
+    release(&guard).unwrap();
+    assert_eq!(rule.fired(), 1);
+}
+
+#[test]
+fn a_close_is_not_reported() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let guards = acquire_all(&client, "/locks");
+    client.close().timeout(TIMEOUT).wait().unwrap();
+    guards.iter().for_each(|guard| release(guard).unwrap());
+}
