@@ -427,8 +427,8 @@ zkcoord_status zkcoord_options_set_connect_timeout(zkcoord_options *options,
                                                    zkcoord_error **err);
 
 /**
- * Sets how many milliseconds a planned stop waits for running work: a leave, a resignation, the move of a shard, a close,
- * or the exit of the process. It never extends a lease or a max_hold. Default: 3/8 of the session timeout.
+ * Sets how many milliseconds a close or the exit of the process waits for running work, and a resigned guard keeps its lock.
+ * Work that needs longer keeps its lock until it is complete. It never extends a lease or a max_hold. Default: 3/8 of the session timeout.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `period_ms` is negative. zkcoord_client_connect() refuses more than 24 h.
  */
@@ -719,13 +719,16 @@ zkcoord_status zkcoord_client_request_revoke_async(const zkcoord_client *client,
  * The client must still be freed.
  *
  * First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
- * or zkcoord_turn_start(), for the grace period at most. If the calling thread has announced one, the call returns with
- * the locks still held, and the session ends with that function, with the grace period, or at exit(). A task that
- * zkcoord_set_thread_owner() names counts as a thread of its own.
+ * or zkcoord_turn_start(), for the grace period at most. One that needs longer keeps its lock until it ends, or until exit().
+ * If the calling thread has announced one, the call returns with the locks still held, and the close continues when that
+ * function or the grace period ends. A task that zkcoord_set_thread_owner() names counts as a thread of its own.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
  */
-ZKCOORD_API zkcoord_status zkcoord_client_close(zkcoord_client *client, int64_t timeout_ms, zkcoord_error **err);
+ZKCOORD_API
+zkcoord_status zkcoord_client_close(zkcoord_client *client,
+                                    int64_t timeout_ms,
+                                    zkcoord_error **err);
 
 /**
  * The asynchronous form of zkcoord_client_close().
@@ -1194,8 +1197,7 @@ zkcoord_status zkcoord_key_path(const char *base,
  * the thread too. zkcoord_mutex_options_set_owner() takes precedence; ZKCOORD_OWNER_EACH_CALL is for that function only.
  *
  * A number greater than 0 also identifies the task in zkcoord_work_start() and zkcoord_turn_start(), on whichever thread
- * it continues. If another task then finds that the lock is lost, the lock does not pass on while the function runs and
- * the session lives. If another task closes the client, it waits for the function.
+ * it continues. If another task closes the client, it waits for the function.
  */
 ZKCOORD_API int64_t zkcoord_set_thread_owner(int64_t owner);
 
@@ -1418,13 +1420,17 @@ zkcoord_status zkcoord_guard_delete_async(const zkcoord_guard *guard,
                                           zkcoord_error **err);
 
 /**
- * Releases the lock, and blocks until the server has confirmed it. May be called more than once. Returns at once if
- * the guard has reported a loss: its node is deleted in the background. The guard must still be freed.
+ * Releases the lock, and blocks until the server has confirmed it. May be called more than once. It stops waiting
+ * when the lease ends. The guard must still be freed. After an outage, a lost lock stays until its guard is released or freed.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the release continues in the
- * background. Never fails with ZKCOORD_STATUS_LOCK_LOST.
+ * background. Fails with ZKCOORD_STATUS_LOCK_LOST if no check or callback has reported that the session has expired, the node
+ * was deleted, or max_hold has passed; the guard is released all the same.
  */
-ZKCOORD_API zkcoord_status zkcoord_guard_release(zkcoord_guard *guard, int64_t timeout_ms, zkcoord_error **err);
+ZKCOORD_API
+zkcoord_status zkcoord_guard_release(zkcoord_guard *guard,
+                                     int64_t timeout_ms,
+                                     zkcoord_error **err);
 
 /**
  * The asynchronous form of zkcoord_guard_release().
@@ -3170,13 +3176,14 @@ zkcoord_status zkcoord_election_run_loop(const zkcoord_election *election,
 ZKCOORD_API bool zkcoord_election_is_leader(const zkcoord_election *election);
 
 /**
- * Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the guard has been
- * released or freed, after the grace period at the latest. Returns whether this client led by a campaign with
- * this object; false for NULL and in a child of fork(). Does not block.
+ * Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the started work
+ * is complete. The guard of a campaign keeps the lock until it is released, for the grace period at most. Returns whether this
+ * client led by a campaign with this object; false for NULL and in a child of fork(). Does not block.
  *
  * It also ends the run loops of this object, but not a zkcoord_election_campaign() that is waiting.
  */
-ZKCOORD_API bool zkcoord_election_resign(const zkcoord_election *election);
+ZKCOORD_API
+bool zkcoord_election_resign(const zkcoord_election *election);
 
 /**
  * Like zkcoord_election_resign(), but if this object has not started a run loop yet, its first one ends at once. Use it to
@@ -3599,7 +3606,7 @@ ZKCOORD_API void zkcoord_group_watch_free(zkcoord_group_watch *watch);
  *
  * Each shard is a lock: it never has two owners, and its guard has a fencing token and reports a loss in time. When a worker
  * joins or leaves, as few shards move as possible. The guard of a shard that moves is lost. The next owner gets the shard
- * when that guard has been released or freed, and after the grace period at the latest.
+ * when the work is complete.
  */
 typedef struct zkcoord_shards zkcoord_shards;
 

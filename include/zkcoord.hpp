@@ -449,7 +449,8 @@ public:
      * Ends the session, which releases all its locks. Operations that are running and later calls throw Status::closed. May
      * be called again. Throws Status::timeout if the server does not confirm it in time; the client is closed nevertheless.
      *
-     * First it ends every run() and waits for the functions on other threads, for the grace period at most.
+     * First it ends every run() and waits for the functions on other threads, for the grace period at most. A function that needs
+     * longer keeps its lock until it ends.
      */
     void close(Timeout timeout = {}) {
         call(zkcoord_client_close, timeout);

@@ -141,9 +141,9 @@ exported! {
     /// The client must still be freed.
     ///
     /// First it ends the run loops, and waits for the functions that other threads have announced with zkcoord_work_start()
-    /// or zkcoord_turn_start(), for the grace period at most. If the calling thread has announced one, the call returns with
-    /// the locks still held, and the session ends with that function, with the grace period, or at exit(). A task that
-    /// zkcoord_set_thread_owner() names counts as a thread of its own.
+    /// or zkcoord_turn_start(), for the grace period at most. One that needs longer keeps its lock until it ends, or until exit().
+    /// If the calling thread has announced one, the call returns with the locks still held, and the close continues when that
+    /// function or the grace period ends. A task that zkcoord_set_thread_owner() names counts as a thread of its own.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
     fn zkcoord_client_close(client: *mut zkcoord_client, timeout_ms: i64) {

@@ -52,8 +52,8 @@ exported! {
 }
 
 exported! {
-    /// Sets how many milliseconds a planned stop waits for running work: a leave, a resignation, the move of a shard, a close,
-    /// or the exit of the process. It never extends a lease or a max_hold. Default: 3/8 of the session timeout.
+    /// Sets how many milliseconds a close or the exit of the process waits for running work, and a resigned guard keeps its lock.
+    /// Work that needs longer keeps its lock until it is complete. It never extends a lease or a max_hold. Default: 3/8 of the session timeout.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `period_ms` is negative. zkcoord_client_connect() refuses more than 24 h.
     fn zkcoord_options_set_grace_period(options: Option<&mut zkcoord_options>, period_ms: i64) {

@@ -93,9 +93,9 @@ pub extern "C" fn zkcoord_election_is_leader(election: Option<&zkcoord_election>
     run_infallible(false, || election.is_some_and(|election| election.0.is_leader()))
 }
 
-/// Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the guard has been
-/// released or freed, after the grace period at the latest. Returns whether this client led by a campaign with
-/// this object; false for NULL and in a child of fork(). Does not block.
+/// Stops leading: the guard is lost, which is reported as every loss, and the next candidate leads when the started work
+/// is complete. The guard of a campaign keeps the lock until it is released, for the grace period at most. Returns whether this
+/// client led by a campaign with this object; false for NULL and in a child of fork(). Does not block.
 ///
 /// It also ends the run loops of this object, but not a zkcoord_election_campaign() that is waiting.
 #[unsafe(no_mangle)]

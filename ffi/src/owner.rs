@@ -26,8 +26,7 @@ thread_local! {
 /// the thread too. zkcoord_mutex_options_set_owner() takes precedence; ZKCOORD_OWNER_EACH_CALL is for that function only.
 ///
 /// A number greater than 0 also identifies the task in zkcoord_work_start() and zkcoord_turn_start(), on whichever thread
-/// it continues. If another task then finds that the lock is lost, the lock does not pass on while the function runs and
-/// the session lives. If another task closes the client, it waits for the function.
+/// it continues. If another task closes the client, it waits for the function.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_set_thread_owner(owner: i64) -> i64 {
     THREAD_OWNER.replace(owner)

@@ -20,7 +20,7 @@ use crate::time::timed;
 ///
 /// Each shard is a lock: it never has two owners, and its guard has a fencing token and reports a loss in time. When a worker
 /// joins or leaves, as few shards move as possible. The guard of a shard that moves is lost. The next owner gets the shard
-/// when that guard has been released or freed, and after the grace period at the latest.
+/// when the work is complete.
 pub struct zkcoord_shards(Shards);
 
 exported! {

@@ -125,8 +125,9 @@ public:
     bool is_leader() const noexcept { return zkcoord_election_is_leader(capi()); }
 
     /**
-     * Stops leading: the guard is lost, and the next candidate leads when it has been released or destroyed, after the
-     * grace period at the latest. Returns whether this client led by a campaign with this object. Does not wait.
+     * Stops leading: the guard is lost, and the next candidate leads when the function of run() has ended. The guard of a
+     * campaign() keeps the lock until it is released, for the grace period at most.
+     * Returns whether this client led by a campaign with this object. Does not wait.
      * It also ends run(), but not a campaign() that is waiting.
      */
     bool resign() const noexcept { return zkcoord_election_resign(capi()); }

@@ -160,9 +160,11 @@ public:
     }
 
     /**
-     * Releases the lock and waits until the server has confirmed it. May be called again. Returns at once if a loss was
-     * seen: its node is deleted in the background. Throws Status::timeout if the server does not confirm it in time; the
-     * release then goes on in the background. Never throws Status::lock_lost.
+     * Releases the lock and waits until the server has confirmed it. May be called again. It stops waiting when the lease
+     * ends. Throws Status::timeout if the server does not confirm it in time; the release then goes on in the background.
+     *
+     * Throws Status::lock_lost if no check or callback has reported that the session has expired, the node was deleted, or max_hold
+     * has passed. The guard is released all the same. After an outage, a lost lock stays until its guard is released or destroyed.
      */
     void release(Timeout timeout = {}) { call(zkcoord_guard_release, timeout); }
 

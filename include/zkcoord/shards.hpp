@@ -86,8 +86,7 @@ private:
 
 /**
  * Pieces of work, numbered from 0, that are spread evenly over the live workers of a path. Each shard is a lock, so it never has
- * two owners. The guard of a shard that moves is lost. The next owner gets the shard when the work has ended, and after
- * the grace period at the latest.
+ * two owners. The guard of a shard that moves is lost. The next owner gets the shard when the work has ended.
  */
 class Shards : public detail::AsyncHandle<zkcoord_shards, zkcoord_shards_free> {
 public:

@@ -93,9 +93,9 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets how long a planned stop waits for code that runs under a lock: a leave, a resignation, the move of a shard, a close, or the
-    /// exit of the process. From 0 to 24 h; by default 3/8 of the session timeout. It never extends a lease or a
-    /// [`max_hold`](crate::Guard::max_hold).
+    /// Sets how long a close or the exit of the process waits for code that runs under a lock, and how long a resigned guard keeps
+    /// its lock. From 0 to 24 h; by default 3/8 of the session timeout. It never extends a lease or a
+    /// [`max_hold`](crate::Guard::max_hold). A function that needs longer keeps its lock until it ends, or the process does.
     ///
     /// # Examples
     /// ```no_run

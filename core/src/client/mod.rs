@@ -201,8 +201,9 @@ impl Client {
     /// Closes the client: writes what was added to its striped counters, and ends its session, which releases all its locks.
     ///
     /// Functions that `run` has started for an election, shards or a job first get the [grace period](ClientBuilder::grace_period) to
-    /// end, and at most 3/4 of the operation's timeout. Then pending operations fail with `CLOSED`. If such a function calls `close`
-    /// itself, the call returns, and the session ends when the function does. May be called again.
+    /// end, and at most 3/4 of the operation's timeout. Then pending operations fail with `CLOSED`. A function that is still running
+    /// keeps its lock until it ends. If such a function calls `close` itself, the call returns, and the session ends
+    /// when the function does. May be called again.
     ///
     /// # Errors
     /// `TIMEOUT` if the close takes longer than the operation's timeout (with 0: a quarter of a second), or the

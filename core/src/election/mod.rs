@@ -200,7 +200,8 @@ impl Election {
     }
 
     /// Stops leading. The guard is lost with [`Loss::Resigned`], which is reported as every loss. The next candidate leads when the
-    /// guard has been released or dropped, and after the [grace period](crate::ClientBuilder::grace_period) at the latest.
+    /// leader's function has ended. The guard of a [`campaign`](Election::campaign) keeps the lock until it is released, for the
+    /// [grace period](crate::ClientBuilder::grace_period) at most.
     ///
     /// It also ends every [`run`](Election::run) of this handle and its clones, but not a [`campaign`](Election::campaign) that waits.
     ///

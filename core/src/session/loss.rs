@@ -33,7 +33,7 @@ pub enum Loss {
     /// The lock was held for longer than its holder had [allowed](crate::Guard::max_hold).
     HeldTooLong,
     /// The holder [resigned](crate::Election::resign) from leading, gave up a [shard](crate::Shards) for another worker, or is
-    /// [closing](crate::Client::close) its client. [Guarded writes](crate::Guard::set_data) still succeed during the grace period.
+    /// [closing](crate::Client::close) its client. [Guarded writes](crate::Guard::set_data) still succeed, for a last checkpoint.
     Resigned,
 }
 

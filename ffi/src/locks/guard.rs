@@ -249,11 +249,12 @@ exported! {
 }
 
 exported! {
-    /// Releases the lock, and blocks until the server has confirmed it. May be called more than once. Returns at once if
-    /// the guard has reported a loss: its node is deleted in the background. The guard must still be freed.
+    /// Releases the lock, and blocks until the server has confirmed it. May be called more than once. It stops waiting
+    /// when the lease ends. The guard must still be freed. After an outage, a lost lock stays until its guard is released or freed.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the release continues in the
-    /// background. Never fails with ZKCOORD_STATUS_LOCK_LOST.
+    /// background. Fails with ZKCOORD_STATUS_LOCK_LOST if no check or callback has reported that the session has expired, the node
+    /// was deleted, or max_hold has passed; the guard is released all the same.
     fn zkcoord_guard_release(guard: *mut zkcoord_guard, timeout_ms: i64) {
         // SAFETY: borrowed for the call.
         timed(unsafe { given_mut("guard", guard) }?.guard.release(), timeout_ms)

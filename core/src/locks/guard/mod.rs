@@ -39,7 +39,8 @@ pub(crate) use release::delete;
 /// reports a loss before the servers can grant the lock to another client, and an outage between two checks costs nothing if the
 /// session survives it. A deletion is reported as soon as the client learns of it.
 ///
-/// A loss is final. The [`token`](Guard::token) fences off the work that still runs after it.
+/// A loss is final. The [`token`](Guard::token) fences off the work that still runs after it. If the session has survived, the lock
+/// stays until the lost guard is released or dropped, so do that before you acquire it again.
 ///
 /// # Examples
 /// ```no_run
@@ -389,7 +390,7 @@ impl Guard {
 
     /// Calls `callback` once when the lock is lost: at once if it is lost already, never if it is released. It runs on a thread
     /// that no other callback keeps busy, also while other callbacks run. It must not make waiting calls. While the session
-    /// lives, the lock's node stays until the callback has returned, for 3/8 of the session timeout at most, or in a planned stop
+    /// lives, the lock's node also waits for the callback to return, for 3/8 of the session timeout at most, or in a planned stop
     /// for the [grace period](crate::ClientBuilder::grace_period).
     ///
     /// # Errors

@@ -12,8 +12,8 @@ use crate::session::Loss;
 
 impl Guard {
     /// Sets the data of the node at `path`, below the client's chroot, if the lock is still held. With a `version`, only if the
-    /// node is at that version. After [`Loss::Resigned`](crate::Loss::Resigned) the write still succeeds until the guard is released or
-    /// the grace period ends, so the holder can store its last checkpoint.
+    /// node is at that version. After [`Loss::Resigned`](crate::Loss::Resigned) the write still succeeds until the lock passes on or
+    /// the client is closed, so the holder can store its last checkpoint.
     ///
     /// The writes of one guard are sent in the order in which they were started, so several can be awaited together.
     ///
