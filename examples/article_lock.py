@@ -39,7 +39,10 @@ def acquire_lock(zk: zkcoord.Client, lock_path: str) -> zkcoord.Guard:
 
 
 def release_lock(zk: zkcoord.Client, lock_path: str) -> None:
-    """Releases the lock that `acquire_lock` has acquired. If it was lost meanwhile, its present holder keeps it."""
+    """Releases the lock that `acquire_lock` has acquired. If it was lost meanwhile, its present holder keeps it.
+
+    Raises `LockLost` if no check has reported that loss.
+    """
     with _changing:
         acquired = _guards.setdefault(zk, {}).get(lock_path)
         if not acquired:
