@@ -56,7 +56,7 @@ checks! {
     // crash_loop.rs
     CrashLoopCostsOneShare,
     // functions.rs
-    OneCallPerShardAndProcess, SuccessorWaitsForTheGrace, NewCountWaitsForOldFunctions,
+    OneCallPerShardAndProcess, NewCountWaitsForOldFunctions,
     CloseWaitsForFunctions, CloseIsPrompt, HandOverIsNoLoss,
     // groups.rs
     MemberExists, MemberIsListed, MembersAreInOrder, MemberIsCurrent, JoinIsStored, MemberStaysWithItsSession,
@@ -82,6 +82,9 @@ checks! {
     // once.rs
     StatusShowsSuccess, StatusShowsTheRun, NextRunIsOnSchedule, OneRunAtATime, DoneJobHasRun,
     JobRunsOnlyWhenDue, RunningJobIsLocked,
+    // overruns.rs
+    ClosedClientKeepsOnlyNodesInUse, SessionEndsAfterItsCode, LostBareMutexYields, ReleaseInventsNoLoss,
+    ReleaseReportsAnUnseenLoss,
     // paid_api.rs
     RealCostKeepsTheLimit, NothingIsGrantedInAPause, ReservationSettlesOnce, SettlingFreesTheRest, ExcessCounts,
     PausesCostNoPermits,
@@ -109,10 +112,12 @@ checks! {
     StalledShardIsServed,
     // striped_counter.rs
     StripedSumIsExact,
+    // tenures.rs
+    NoSecondHolderUnderRunningCode, RunningCodeKeepsItsNodes, LockPassesOnAfterItsCode,
     // unique_numbers.rs
     NumberIsUnique, NumbersIncrease,
     // untold.rs
-    ToldHolderBlocksNobody, NobodyJoinsAnUntoldHolder, UntoldHolderKeepsItsNodes, UntoldJobIsRecorded,
+    EndedHolderBlocksNobody, NobodyJoinsAnUntoldHolder, UntoldHolderKeepsItsNodes, UntoldJobIsRecorded,
     ToldJobDoesNotCount, LostJobIsNotRecorded, HeldLockHadNoOtherHolder, LossIsFinal, UnseenLapseLosesNothing,
     LeaderHadNoSuccessor, LatchLeadsAgain,
     // value.rs

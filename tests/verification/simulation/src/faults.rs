@@ -103,7 +103,8 @@ pub async fn inject(plan: &Plan, hosts: &Arc<Mutex<Vec<Host>>>) {
     active.join_all().await;
 }
 
-async fn fault(kind: Kind, host: Host, server: Option<usize>, servers: usize, time: Millis) {
+/// Injects one fault at a host or a server, and returns when it has ended.
+pub async fn fault(kind: Kind, host: Host, server: Option<usize>, servers: usize, time: Millis) {
     outages::record(kind, host, time);
     let leader = world::ensemble(|ensemble| ensemble.leader());
     let server =

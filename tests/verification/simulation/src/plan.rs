@@ -55,6 +55,12 @@ impl Plan {
         self.chosen_grace_period().unwrap_or(self.session_timeout * 3 / 8)
     }
 
+    /// Returns the time after the last fault in which servers find each other, the sessions of dead hosts expire, and locks stop
+    /// lingering.
+    pub fn recovery(&self) -> Millis {
+        self.servers.sync_limit * self.servers.tick + 4 * self.session_timeout + 10_000
+    }
+
     pub fn random() -> Plan {
         let mut plan = Plan::with_independent_faults();
         // Drawn apart from the rest, so that the seeds which once failed keep their runs.

@@ -93,8 +93,7 @@ async fn phases(plan: &Plan, workload: Arc<dyn Workload>) {
         callers.into_iter().flatten().filter(|caller| caller.host.is_alive()).collect();
 
     world::note("all calls are back, and the faults have ended");
-    // Servers find each other, the sessions of dead hosts expire, and locks stop lingering.
-    world::sleep(plan.servers.sync_limit * plan.servers.tick + 4 * plan.session_timeout + 10_000).await;
+    world::sleep(plan.recovery()).await;
     if callers.iter().any(|caller| workload.serve(caller).is_some()) {
         workload.check_recovery().await;
         join_all(callers.iter().map(Caller::retire)).await;

@@ -104,7 +104,8 @@ async fn every_other_handshake_vanishes(caller: &Caller) {
     }
 }
 
-/// A health check sees a lapse, so the node is retained for the block. After the outage, the block looks at its guard too.
+/// A health check sees a lapse, so the node is retained for the block. After the outage, the block looks at its guard too, and
+/// goes on.
 async fn block_looks_after_a_health_check(caller: &Caller) {
     let (plan, owner) = (&caller.plan, unique_owner());
     // Shorter sessions leave no time for the servers' election.
@@ -120,6 +121,8 @@ async fn block_looks_after_a_health_check(caller: &Caller) {
     sleep(plan.session_timeout).await;
     check!(UntoldHolderKeepsItsNodes, exists(caller, guard.node()), "{}", guard.node());
     check!(LossIsFinal, !is_held && !within([owner], || guard.is_held()), "{}", guard.node());
-    sleep(100 + 10 * plan.round_trip()).await;
-    check!(ToldHolderBlocksNobody, !exists(caller, guard.node()), "{}", guard.node());
+    sleep(plan.session_timeout).await;
+    check!(RunningCodeKeepsItsNodes, exists(caller, guard.node()), "{}", guard.node());
+    caller.expect("release", guard.release()).await;
+    check!(LockPassesOnAfterItsCode, !exists(caller, guard.node()), "{}", guard.node());
 }

@@ -21,6 +21,8 @@ pub struct Functions {
     running: Mutex<BTreeMap<u64, Function>>,
     /// The time at which the latest function of each host ended.
     ended: Mutex<BTreeMap<Host, Millis>>,
+    /// The same for functions that have overrun their grace period.
+    overran: Mutex<BTreeMap<Host, Millis>>,
 }
 
 struct Function {
@@ -51,8 +53,11 @@ impl Running<'_> {
 
 impl Drop for Running<'_> {
     fn drop(&mut self) {
-        let function = self.functions.running.lock().remove(&self.key);
-        self.functions.ended.lock().extend(function.map(|function| (function.caller.host, world::now())));
+        let Some(function) = self.functions.running.lock().remove(&self.key) else { return };
+        self.functions.ended.lock().insert(function.caller.host, world::now());
+        if function.has_had_its_grace() {
+            self.functions.overran.lock().insert(function.caller.host, world::now());
+        }
     }
 }
 
@@ -64,13 +69,7 @@ impl Functions {
             if host == caller.host {
                 check!(OneCallPerShardAndProcess, other.piece != piece, "{piece:?}");
             }
-            if is_calm && other.piece == piece {
-                check!(
-                    SuccessorWaitsForTheGrace,
-                    other.has_had_its_grace(),
-                    "{piece:?} still runs on {host}"
-                );
-            } else if is_calm && !(other.caller.is_closing() && other.has_had_its_grace()) {
+            if is_calm {
                 check!(
                     NewCountWaitsForOldFunctions,
                     other.piece.of == piece.of,
@@ -103,7 +102,11 @@ impl Functions {
         } else {
             self.ended.lock().get(&caller.host).copied().unwrap_or(0)
         };
-        let due = idle.clamp(began, began + plan.grace_period()) + 4 * plan.round_trip() + 10;
+        let mut due = idle.clamp(began, began + plan.grace_period()) + 4 * plan.round_trip() + 10;
+        if idle == Millis::MAX || self.overran.lock().get(&caller.host) >= Some(&began) {
+            // A session that outlasts its client reconnects after a random pause, and deletes its other nodes.
+            due += (plan.session_timeout / 20).min(250) + 8 * plan.round_trip();
+        }
         check!(CloseIsPrompt, world::now() <= due, "it was due at {due}");
         let losses = caller.client.metrics().and_then(|metrics| metrics.value("zkcoord.lock.losses", &[]));
         check!(HandOverIsNoLoss, matches!(losses, Ok(0)), "{losses:?}");

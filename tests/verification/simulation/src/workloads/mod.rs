@@ -21,6 +21,7 @@ mod many_keys;
 mod miss_guard;
 pub mod nested;
 mod once;
+mod overruns;
 mod paid_api;
 mod permits;
 mod queues;
@@ -36,6 +37,7 @@ mod short_lived;
 pub mod span;
 mod stops;
 mod striped_counter;
+mod tenures;
 mod unique_numbers;
 mod untold;
 mod value;
@@ -91,6 +93,7 @@ const ALL: &[Choice] = &[
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
     ("call-order", |plan| Arc::new(call_order::Batches::new(plan))),
     ("untold", |_| Arc::new(untold::Untold::new())),
+    ("overruns", |plan| Arc::new(overruns::Overruns::new(plan))),
     ("connections", |_| Arc::new(connections::Connections)),
     ("coincidences", |_| Arc::new(coincidences::Coincidences)),
     ("short-lived", |plan| Arc::new(short_lived::ShortLived::new(plan))),

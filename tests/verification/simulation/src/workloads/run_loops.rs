@@ -1,5 +1,6 @@
 //! Services that call `run` of shards or of an election, with functions that return, fail, overrun and hang. A run ends by a leave, a
-//! close or its cancellation. `functions.rs` and `holders.rs` check each start; this file checks what follows each end.
+//! close or its cancellation. `functions.rs`, `holders.rs` and `tenures.rs` check each start; this file checks what follows each
+//! end.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::pin;
@@ -19,6 +20,7 @@ use super::guarded_writes::GuardedWrites;
 use super::holders::{Claim, Holders};
 use super::shards::{SHARDS, is_even};
 use super::span::millis;
+use super::tenures::Tenures;
 use super::{Workload, crash_loop, stops};
 use crate::caller::{Caller, Patience};
 use crate::plan::Plan;
@@ -51,6 +53,7 @@ pub struct RunLoops {
     services: Mutex<BTreeSet<Host>>,
     last_report: Mutex<Millis>,
     functions: Functions,
+    tenures: Tenures,
     holders: Mutex<Holders>,
     writes: GuardedWrites,
 }
@@ -107,6 +110,7 @@ impl RunLoops {
             services: Mutex::default(),
             last_report: Mutex::default(),
             functions: Functions::default(),
+            tenures: Tenures::default(),
             holders: Mutex::default(),
             writes: GuardedWrites::default(),
         }
@@ -232,6 +236,7 @@ impl Run<'_> {
         world::note(format_args!("[{id}] starts under {}", guard.node()));
         workload.holders.lock().grant(caller, Claim::exclusive(caller, SHARDS[number as usize]), &guard);
         let running = workload.functions.start(caller, Piece { number, of: self.count });
+        let tenure = workload.tenures.begin(caller, &guard, false);
         self.state.lock().unfinished += 1;
         self.check_backoff(number);
         if workload.has_bad_shard && number == 0 {
@@ -272,6 +277,7 @@ impl Run<'_> {
             _ => Ok(id),
         };
         world::note(format_args!("[{id}] ends with {result:?}"));
+        tenure.end();
         self.end(number, &guard, result, is_lost)
     }
 

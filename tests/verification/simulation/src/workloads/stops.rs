@@ -23,13 +23,14 @@ struct Stage<'a> {
 
 pub async fn check(rival: &Caller, recipe: Recipe) {
     let stage = Stage { holder: connect(&rival.plan, 0).await, rival, recipe, owner: unique_owner() };
-    match (fastrand::u8(..7), recipe) {
+    match (fastrand::u8(..8), recipe) {
         (0, _) => stage.drop_the_run().await,
         (1, _) => stage.close_from_inside().await,
         (2, _) => stage.close_under_a_block().await,
         (3, _) => stage.exceed_max_hold().await,
         (4, _) => stage.exceed_max_hold_while_leaving().await,
         (5, _) => stage.overrun_while_leaving().await,
+        (6, _) => stage.close_from_inside_a_block().await,
         (_, Recipe::Election) => stage.stay_in_the_handler().await,
         (_, Recipe::Shards) => stage.hang().await,
     }
@@ -64,8 +65,9 @@ impl Stage<'_> {
         (run_loop, work, guard)
     }
 
-    /// Lets the stopped code run for a random time before `end`. The rival must take over then, or after `grace`.
-    async fn hand_over(&self, grace: Millis, end: impl FnOnce()) {
+    /// Lets the stopped code run for a random time before `end`. The rival must take over then, or at a `limit` that the
+    /// program has set.
+    async fn hand_over(&self, limit: Option<Millis>, end: impl FnOnce()) {
         let (began, time) = (world::now(), fastrand::u64(..2 * self.rival.plan.grace_period()));
         let code = async {
             sleep(time).await;
@@ -75,7 +77,7 @@ impl Stage<'_> {
             drop(self.rival.client.mutex(self.lock()).acquire().await);
             world::now() - began
         };
-        let (due, ((), waited)) = (time.min(grace), join(code, rival).await);
+        let (due, ((), waited)) = (limit.map_or(time, |limit| time.min(limit)), join(code, rival).await);
         check!(LockOutlivesItsCode, waited + 2 >= due, "taken after {waited} of {due} ms");
         check!(StoppedLockIsHandedOver, waited <= due + self.slack(), "taken after {waited} of {due} ms");
     }
@@ -99,13 +101,13 @@ impl Stage<'_> {
         };
         check!(DroppedRunTellsItsGuard, matches!(guard.loss(), Ok(Some(Loss::Resigned))), "{}", guard.node());
         self.holder.close().on_done(drop);
-        self.hand_over(self.rival.plan.grace_period(), || drop(guard)).await;
+        self.hand_over(None, || drop(guard)).await;
     }
 
     async fn close_from_inside(&self) {
         let (_run_loop, work, _guard) = self.start().await;
         self.holder.expect("close", within([self.owner], || self.holder.close())).await;
-        self.hand_over(self.rival.plan.grace_period(), || _ = work.complete(WorkOutcome::Returned)).await;
+        self.hand_over(None, || _ = work.complete(WorkOutcome::Returned)).await;
     }
 
     async fn close_under_a_block(&self) {
@@ -114,7 +116,14 @@ impl Stage<'_> {
         let guard = self.holder.expect("acquire", locks.acquire()).await;
         guard.start_block(self.owner, unique_owner()).expect("the client is open");
         self.holder.close().on_done(drop);
-        self.hand_over(self.rival.plan.grace_period(), || drop(guard)).await;
+        self.hand_over(None, || drop(guard)).await;
+    }
+
+    async fn close_from_inside_a_block(&self) {
+        let guard = self.holder.expect("acquire", self.holder.client.mutex(self.lock()).acquire()).await;
+        guard.start_block(unique_owner(), self.owner).expect("the client is open");
+        within([self.owner], || self.holder.close()).on_done(drop);
+        self.hand_over(Some(0), || drop(guard)).await;
     }
 
     async fn exceed_max_hold(&self) {
@@ -136,7 +145,7 @@ impl Stage<'_> {
         let limit = fastrand::u64(10..grace);
         guard.max_hold(millis(limit)).expect("no fork");
         run_loop.leave();
-        self.hand_over(limit.max(self.reserve()), || _ = work.complete(WorkOutcome::Returned)).await;
+        self.hand_over(Some(limit.max(self.reserve())), || _ = work.complete(WorkOutcome::Returned)).await;
     }
 
     async fn overrun_while_leaving(&self) {

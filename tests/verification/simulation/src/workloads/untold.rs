@@ -1,8 +1,8 @@
 //! Holders that never look at their guard, or only between long steps. A health check may look at it all the time.
 //!
 //! 1. While such a holder's session lives and it has not seen a loss, it keeps its nodes and nobody else enters. That ends only with its
-//!    `max_hold`, a close, or the grace period after it has asked to stop. A health check counts as the holder unless a block is running.
-//! 2. Once it has seen the loss or released its guard, or that time is over, its nodes go promptly.
+//!    `max_hold`, a close, or the grace period after it has stopped a bare guard. `overruns.rs` has the holders that ignore a loss.
+//! 2. Once it has released its guard, or that time is over, its nodes go promptly.
 //! 3. A guard says that it is held only if nobody else has had the lock since its grant, and never after it has reported a loss. After
 //!    an outage that nobody has seen, it says so again.
 //! 4. A job that finishes under rule 1 on a healthy host is recorded. One that has seen the loss is not, nor is any that got `LOCK_LOST`.
@@ -94,7 +94,7 @@ impl Holder {
             && !caller.is_closing()
             && caller.client.session_id().is_ok_and(|id| id == self.session)
         {
-            check!(ToldHolderBlocksNobody, self.nodes_left() == 0, "{:?} since {began}", self.nodes);
+            check!(EndedHolderBlocksNobody, self.nodes_left() == 0, "{:?} since {began}", self.nodes);
         }
     }
 }
@@ -194,12 +194,10 @@ impl Untold {
         is_held
     }
 
-    async fn check_health(&self, watched: &Watched<'_>, interval: Millis, is_block: bool) -> Infallible {
+    async fn check_health(&self, watched: &Watched<'_>, interval: Millis) -> Infallible {
         loop {
             world::sleep(interval).await;
-            if !self.look(watched) && !is_block {
-                self.working.lock().remove(&watched.key);
-            }
+            self.look(watched);
             self.check_latch(watched);
         }
     }
@@ -237,7 +235,7 @@ impl Untold {
         tokio::select! {
             biased;
             holder = self.take_steps(caller, &watched, block, run_loop) => holder,
-            never = self.check_health(&watched, interval, block.is_some()), if chance(0.3) => match never {},
+            never = self.check_health(&watched, interval), if chance(0.3) => match never {},
         }
     }
 
@@ -267,8 +265,7 @@ impl Untold {
         self.working.lock().insert(key, holder.clone());
         for _ in 0..fastrand::u8(1..3) {
             world::sleep(fastrand::u64(..2 * plan.session_timeout)).await;
-            let is_untold = self.working.lock().contains_key(&key);
-            if is_untold && holder.is_protected() {
+            if holder.is_protected() {
                 check!(
                     UntoldHolderKeepsItsNodes,
                     holder.nodes_left() == holder.nodes.len(),
@@ -279,19 +276,18 @@ impl Untold {
             let must_be_held = holder.is_protected()
                 && caller.is_calm_since(world::now())
                 && !watched.has_reported_loss.load(Ordering::Relaxed);
-            let is_held = is_untold && (!looks || within(block, || self.look(watched)));
+            let is_held = !looks || within(block, || self.look(watched));
             if looks && must_be_held {
                 check!(UnseenLapseLosesNothing, is_held, "{}", guard.node());
             }
             if !is_held {
                 self.working.lock().remove(&key);
-                holder.check_gone_after(wind_down).await;
                 self.look(watched);
                 return None;
             }
         }
         if chance(0.3) {
-            let (time, latest) = match run_loop.filter(|_| chance(0.7)) {
+            let (time, latest) = match run_loop.filter(|_| block.is_none() && chance(0.7)) {
                 Some(run_loop) => {
                     run_loop.leave();
                     // An outage shortens a grace period to the default.

@@ -23,6 +23,7 @@ pub mod network;
 pub mod traffic;
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -30,7 +31,7 @@ use std::time::Duration;
 use tokio::runtime::{Builder, RngSeed};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
-use zkcoord_memory_server::ensemble::{Ensemble, Millis};
+use zkcoord_memory_server::ensemble::{Ensemble, Millis, SessionId};
 
 pub use history::{Detail, History, Violation, count, has_violation, note, order, violation};
 pub use host::Host;
@@ -46,6 +47,8 @@ struct World {
     connection_limit: connection_limit::ConnectionLimit,
     disk: disk::Disk,
     traffic: traffic::Traffic,
+    /// The sessions for which a client has sent a close request.
+    closed_sessions: BTreeSet<SessionId>,
     history: History,
     /// The time at which [`drive`] looks next, and the means to make it look earlier.
     next_look: Millis,
@@ -93,6 +96,7 @@ pub fn begin(latency: Millis, ensemble: Ensemble, detail: Detail) {
         connection_limit: connection_limit::ConnectionLimit::default(),
         disk: disk::Disk::default(),
         traffic: traffic::Traffic::default(),
+        closed_sessions: BTreeSet::new(),
         history,
         next_look: 0,
         changed,
