@@ -12,14 +12,11 @@ use crate::session::{Loss, TrackedNode};
 use crate::util::once_callback::OnceCallback;
 use crate::util::time::BootInstant;
 
-const BLOCK: u64 = 1;
-const HEALTH_CHECK: u64 = 2;
-
-/// Does what `Guard::is_held` does for code with this owner.
-fn look(hold: &Hold, owner: u64) -> bool {
+/// Does what `Guard::is_held` does.
+fn look(hold: &Hold) -> bool {
     let is_held = hold.is_certain();
     if !is_held {
-        hold.note_failed_check(&[owner]);
+        hold.note_failed_check();
     }
     is_held
 }
@@ -41,10 +38,12 @@ pub(super) fn a_look_a_listener_the_renewal_and_a_release_agree() {
     let hold = grant(&session);
     let node = hold.held_node().clone();
     node.set_in_use(true);
-    hold.attach(Box::new(node.open_block(BLOCK, &[])));
+    if any_of(&[false, true]) {
+        hold.attach(Box::new(node.open_block(&[])));
+    }
 
-    let (looker, callback) = (any_of(&[BLOCK, HEALTH_CHECK]), heard.callback(identity));
-    let looking = perhaps(&hold, move |hold| [look(&hold, looker), look(&hold, looker)]);
+    let callback = heard.callback(identity);
+    let looking = perhaps(&hold, |hold| [look(&hold), look(&hold)]);
     let listening = perhaps(&hold, |hold| {
         let listener = hold.listen();
         hold.on_lost(OnceCallback::new(callback));
@@ -68,9 +67,8 @@ pub(super) fn a_look_a_listener_the_renewal_and_a_release_agree() {
         assert!(!node.is_current() && !node.is_retained(), "the node outlives its guard");
     } else {
         assert!(is_lost || !(has_seen_loss || listener.is_some() && is_renewed_last), "the loss is missed");
-        assert_eq!(node.is_retained(), is_lost && listener.is_none() && looker == HEALTH_CHECK);
-        assert_eq!(look(&hold, BLOCK), !is_lost);
-        assert!(!node.is_retained(), "the block has seen the loss");
+        assert_eq!(look(&hold), !is_lost);
+        assert_eq!(node.is_retained(), is_lost, "the node does not stay for its guard");
     }
 }
 

@@ -4,6 +4,7 @@ mod hold;
 mod lapse;
 mod lease_keeper;
 mod op;
+mod retention;
 
 use std::sync::Arc;
 use std::thread;
@@ -32,6 +33,7 @@ pub(crate) const ALL: &[(&str, fn())] = named![
     op::a_callback_is_called_once_and_after_the_recipe_is_dropped,
     op::callbacks_and_timers_that_share_tasks_each_run_once_and_on_time,
     op::a_canceller_reaches_all_its_operations,
+    retention::a_closed_session_lasts_exactly_as_long_as_its_block,
 ];
 
 const fn millis(count: u64) -> Duration {
