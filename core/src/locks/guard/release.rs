@@ -184,15 +184,12 @@ fn delete_and_report(
     }
     let (sender, answer) = oneshot::channel();
     context.spawn(async move {
-        let delete = async |node: &Arc<HeldNode>| {
-            Ok(node.delete().await?.filter(|_| is_unaware).map(|loss| node.unseen(loss)))
-        };
         let mut deleting = pin!(async {
             match &held_nodes[..] {
                 // Avoid `join_all` for the usual single node, which saves four allocations.
-                [only] => delete(only).await,
+                [only] => delete_node(only, is_unaware).await,
                 all => {
-                    let outcomes = join_all(all.iter().map(|node| delete(node))).await;
+                    let outcomes = join_all(all.iter().map(|node| delete_node(node, is_unaware))).await;
                     outcomes.into_iter().try_fold(None, |first, outcome: Result<_>| Ok(first.or(outcome?)))
                 }
             }
@@ -211,4 +208,9 @@ fn delete_and_report(
         let _logged = deleting.await;
     });
     Some(answer.into())
+}
+
+/// Deletes a node. Returns its loss if it was already gone, and the program `is_unaware` of that.
+async fn delete_node(node: &Arc<HeldNode>, is_unaware: bool) -> Result<Option<UnseenLoss>> {
+    Ok(node.delete().await?.filter(|_| is_unaware).map(|loss| node.unseen(loss)))
 }
