@@ -111,7 +111,7 @@ static void never(void *data) {
     abort();
 }
 
-static void an_outage_frees_only_the_locks_whose_holders_know(void) {
+static void an_outage_frees_no_lock_under_running_work(void) {
     zkcoord_client *client = new_client();
     zkcoord_mutex *quiet = new_mutex(client, "/quiet"), *rival = new_mutex(client, "/leader");
     zkcoord_guard *unwatched = acquire(quiet), *taken;
@@ -139,7 +139,10 @@ static void an_outage_frees_only_the_locks_whose_holders_know(void) {
 
     zkcoord_set_thread_owner(WORKER);
     CHECK(!zkcoord_guard_is_held(leading));
-    zkcoord_guard_free(taken);
+    zkcoord_set_thread_owner(OTHER);
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(rival, 200, &taken, &err)); /* although the leader knows */
+    zkcoord_verdict verdict;
+    OK(zkcoord_work_complete(term, ZKCOORD_WORK_OUTCOME_RETURNED, NULL, &verdict, &err));
     zkcoord_guard_free(acquire(rival));
     zkcoord_guard_free(leading);
     zkcoord_guard_free(unwatched);
@@ -168,7 +171,7 @@ int main(void) {
     RUN(a_close_waits_for_another_task_of_its_thread);
     RUN(a_task_that_has_moved_does_not_wait_for_itself);
     RUN(the_scheduler_does_not_wait_for_its_own_tasks);
-    RUN(an_outage_frees_only_the_locks_whose_holders_know);
+    RUN(an_outage_frees_no_lock_under_running_work);
     stop_kit(kit);
     return finish();
 }
