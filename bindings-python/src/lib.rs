@@ -54,7 +54,6 @@ fn _zkcoord(module: &Bound<'_, PyModule>) -> PyResult<()> {
 }
 
 fn add_classes(module: &Bound<'_, PyModule>) -> PyResult<()> {
-    module.add_class::<block_enter::Enter>()?;
     module.add_class::<client::Client>()?;
     module.add_class::<client::Subscription>()?;
     module.add_class::<completion_queue::CompletionQueue>()?;
@@ -102,6 +101,7 @@ fn add_functions(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(options::defaults, module)?)?;
     module.add_function(wrap_pyfunction!(options::requirement, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::closed_error_delay, module)?)?;
+    module.add_function(wrap_pyfunction!(block_enter::clear_is_bare, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::drain, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::shut_down, module)?)?;
     module.add_function(wrap_pyfunction!(stats::success_probability, module)?)

@@ -3,9 +3,7 @@
 
 from collections.abc import Callable
 from datetime import datetime
-from typing import Any, Generic, Literal, Self, TypeAlias, TypedDict, TypeVar, final
-
-from typing_extensions import disjoint_base
+from typing import Any, Generic, Literal, TypeAlias, TypedDict, TypeVar, final
 
 from zkcoord.literals import State
 
@@ -15,7 +13,6 @@ __all__ = [
     "Counter",
     "CounterWatch",
     "Election",
-    "Enter",
     "Group",
     "GroupWatch",
     "Guard",
@@ -45,6 +42,7 @@ __all__ = [
     "WindowCounter",
     "Work",
     "__version__",
+    "clear_is_bare",
     "closed_error_delay",
     "connect",
     "defaults",
@@ -261,11 +259,6 @@ class Guard:
 @final
 class LossHandler: ...
 
-@disjoint_base
-class Enter:
-    def __new__(cls, method: Callable[..., object], attribute: str | None) -> Self: ...
-    def __get__(self, owner: object, kind: type | None = None, /) -> Callable[..., object]: ...
-
 @final
 class Counter:
     def add(self, n: int, timeout: float | None) -> Op[int]: ...
@@ -464,6 +457,7 @@ def connect(
     wait: bool,
 ) -> Op[Client]: ...
 def drain(callers: list[int]) -> Op[None] | None: ...
+def clear_is_bare(attribute: str | None, owner: _T) -> _T: ...
 def closed_error_delay() -> float: ...
 def defaults() -> list[tuple[str, str, float | str]]: ...
 def requirement(key: str) -> str | None: ...

@@ -7,7 +7,7 @@ from datetime import timedelta
 from typing import Self, cast
 
 from zkcoord._arguments import functions
-from zkcoord._interpreter.bare_guards import enters_guard
+from zkcoord._interpreter.bare_guards import ends_bare_guard
 from zkcoord._interpreter.signals import after_signals
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.client import ClientOperations
@@ -149,11 +149,12 @@ class Guard(GuardOperations):
             self._released = False  # the native operation was refused before it began
             raise
 
-    @enters_guard
+    @ends_bare_guard
     def __enter__(self) -> Self:
         self._start_block(current_thread())
         return self
 
+    @ends_bare_guard
     @after_signals
     def __exit__(self, kind: object, *_: object) -> None:
         # After a timeout, releasing continues in the background.

@@ -8,7 +8,7 @@ from typing import Self, TypeVar
 
 from zkcoord._arguments import functions
 from zkcoord._blocking.block import Block
-from zkcoord._interpreter.bare_guards import enters_turn
+from zkcoord._interpreter.bare_guards import ends_bare_turn
 from zkcoord._interpreter.signals import after_signals
 from zkcoord._operations.block_exit import reporting_success
 from zkcoord._operations.once import OnceOperations, TurnOperations, warns_about_a_duration
@@ -261,11 +261,12 @@ class Turn(TurnOperations[Guard]):
         """
         self._withdraw(timeout).wait()
 
-    @enters_turn
+    @ends_bare_turn
     def __enter__(self) -> Self:
         self._start()
         return self
 
+    @ends_bare_turn
     @after_signals
     def __exit__(self, kind: object, exception: object = None, *_: object) -> None:
         self._scope.exit()

@@ -11,7 +11,7 @@ These files decide an outcome:
   run on entering a Python function but not a native one.
 - ``bare_guards.py``: whether garbage collection keeps a lock. It assumes that no handler runs on returning from a
   Python function, on unpacking, or on loading and storing an attribute. It errs if a handler raises just as a call
-  with ``**`` returns the guard, or if a debugger has loaded ``__enter__``.
+  with ``**`` returns the guard, or if a debugger has read the guard's attributes.
 - ``task_groups.py``: whether a task counts as cancelled already when its lock is lost. It replaces ``task.cancel``,
   and assumes two private names of ``TaskGroup``. It can go once we require Python 3.13.
 

@@ -39,16 +39,28 @@ def acquire_for_block(acquire: Callable[..., Any], options: Mapping[str, object]
     return guard
 
 
-def enters_guard(method: _Method) -> _Method:
-    """Decorates a guard's ``__enter__`` or ``__aenter__``, so that the guard is not bare once that is loaded."""
-    return cast("_Method", _Enter(method, None))
+def ends_bare_guard(method: _Method) -> _Method:
+    """Decorates a special method of a guard, so that the guard is not bare once ``with`` has loaded that method.
+
+    Python 3.14 loads ``__exit__`` first, and earlier versions ``__enter__``.
+    """
+    return cast("_Method", _EndsBare(method, None))
 
 
-def enters_turn(method: _Method) -> _Method:
+def ends_bare_turn(method: _Method) -> _Method:
     """Does the same for an object that has a ``guard``."""
-    return cast("_Method", _Enter(method, "guard"))
+    return cast("_Method", _EndsBare(method, "guard"))
 
 
-class _Enter(_zkcoord.Enter, PassesForFunction):
-    def __init__(self, method: Callable[..., object], _: str | None) -> None:
+class _EndsBare(property, PassesForFunction):
+    """Clears the flag, and then loads the method. A ``__get__`` in Python would run the pending handlers first."""
+
+    def __init__(self, method: Callable[..., object], attribute: str | None) -> None:
         self._method = method
+        self._attribute = attribute
+
+    def __set_name__(self, owner: type, name: str) -> None:
+        cleared, plain = f"_cleared_{name.strip('_')}", f"_plain_{name.strip('_')}"
+        setattr(owner, cleared, property(functools.partial(_zkcoord.clear_is_bare, self._attribute)))
+        setattr(owner, plain, self._method)
+        super().__init__(operator.attrgetter(f"{cleared}.{plain}"))

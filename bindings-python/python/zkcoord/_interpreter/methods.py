@@ -29,7 +29,7 @@ class PassesForFunction:
 
     @property  # type: ignore[misc]
     def __class__(self) -> type:  # pyright: ignore[reportIncompatibleMethodOverride]
-        return type(self._method)
+        return self._method.__class__
 
     def __getattr__(self, name: str) -> object:
         return getattr(self._method, name)

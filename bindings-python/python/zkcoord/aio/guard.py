@@ -8,7 +8,7 @@ from datetime import timedelta
 from typing import Self
 
 from zkcoord._arguments import functions
-from zkcoord._interpreter.bare_guards import enters_guard
+from zkcoord._interpreter.bare_guards import ends_bare_guard
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.aio._bridge import LossListener, in_loop, result_of
@@ -138,7 +138,7 @@ class Guard(GuardOperations):
                 for listener in self._loss_listeners:
                     listener.stop()
 
-    @enters_guard
+    @ends_bare_guard
     async def __aenter__(self) -> Self:
         self._start_block(owner())
         return self

@@ -8,7 +8,7 @@ from typing import Self, TypeVar, overload
 
 from zkcoord import _arguments
 from zkcoord._arguments import functions
-from zkcoord._interpreter.bare_guards import enters_turn
+from zkcoord._interpreter.bare_guards import ends_bare_turn
 from zkcoord._operations.block_exit import reporting_success
 from zkcoord._operations.once import OnceOperations, TurnOperations, warns_about_a_duration
 from zkcoord.aio._awaiting import Awaiting, is_own_task
@@ -143,7 +143,7 @@ class Turn(TurnOperations[Guard]):
         """Gives the turn up because the job could not be started. As :meth:`zkcoord.Turn.withdraw`."""
         await result_of(self._withdraw(timeout))
 
-    @enters_turn
+    @ends_bare_turn
     async def __aenter__(self) -> Self:
         self._start()
         return self
