@@ -98,6 +98,7 @@ def made(sandbox: Sandbox, kind: str, path: str) -> Iterator[None]:
         zkcoord.connect(sandbox.hosts, session_timeout=SESSION_TIMEOUT, identity="owner") as client,
         ExitStack() as held,
     ):
+        held.enter_context(suppress(zkcoord.LockLost))  # after revoke --force
         match kind.split(":"):
             case ["mutex"]:
                 held.enter_context(client.mutex(path).acquire())
@@ -108,7 +109,6 @@ def made(sandbox: Sandbox, kind: str, path: str) -> Iterator[None]:
             case ["semaphore"]:
                 held.enter_context(client.semaphore(path, 1).acquire())
             case ["once"]:
-                held.enter_context(suppress(zkcoord.LockLost))  # after revoke --force
                 held.enter_context(client.once(path, every=86400).begin())
             case ["counter", "text"]:
                 client.value(path).set(b"12345679")  # as kazoo stores it

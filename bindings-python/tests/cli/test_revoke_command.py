@@ -24,14 +24,16 @@ def test_one_of_several_holders_can_be_chosen(sandbox: Sandbox, client: Client) 
         assert call(sandbox, "revoke", "--force", "--holder", "nobody", "/gpus").code == 1
         assert call(sandbox, "revoke", "--force", "--holder", second.node, "/gpus").code == 0
         assert [each.node for each in semaphore.inspect()] == [first.node]
+        assert second.lost.wait(TIMEOUT)
 
 
 def test_a_holder_that_ignored_a_request_can_be_named(sandbox: Sandbox, client: Client) -> None:
     mutex = client.mutex("/lock", identity="web-1")
-    with mutex.acquire():
+    with mutex.acquire() as guard:
         assert call(sandbox, "revoke", "--holder", "web-1", "/lock").code == 0
         assert eventually(lambda: mutex.inspect()[0].identity == "web-1")
         assert call(sandbox, "revoke", "--force", "--holder", "web-1", "/lock").code == 0
+        assert guard.lost.wait(TIMEOUT)
 
 
 def test_a_holder_whose_identity_was_replaced_is_not_denied(sandbox: Sandbox) -> None:
