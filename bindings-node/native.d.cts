@@ -163,7 +163,7 @@ export declare class GroupWatch {
   end(): void
 }
 
-/** A held lock. It is released when this is garbage collected. */
+/** A held lock. Dropping it releases the lock, so TypeScript keeps each one that the program has received. */
 export declare class Guard {
   /** Core's `Guard::token`. */
   get token(): bigint
@@ -183,10 +183,8 @@ export declare class Guard {
   maxHold(limit: number): Outcome<void>
   /** Returns whether core's `Guard::loss` has a reason. */
   get isLost(): Outcome<boolean>
-  /** Returns whether core's `Guard::peek_loss` has a reason. */
-  peekLost(): boolean
-  /** Core's `Guard::covers`. */
-  covers(path: string): boolean
+  /** Core's `Guard::keeps_lost_node`. */
+  get keepsLostNode(): boolean
   /** Core's `Guard::relay_loss`, with the message of the error. */
   onLost(listener: number): Outcome<void>
   /** Core's `Guard::start_block`. */
@@ -312,7 +310,7 @@ export declare class Once {
   trigger(timeout?: number | undefined | null): Pending<void>
 }
 
-/** The turn to run a job. It has failed if it is garbage collected without `succeed`. */
+/** The turn to run a job. It has failed if its guard is released without `succeed`. */
 export declare class OnceRun {
   /** Core's `OnceRun::guard`. */
   guard(): Guard
@@ -867,6 +865,3 @@ export interface Versioned {
   /** The version of the node; -1 if it is missing. */
   version: number
 }
-
-/** Core's `within`, around a function that makes native calls. */
-export declare function within<T>(callers: number[], body: () => T): T

@@ -5,7 +5,7 @@ import { advise } from './advice.js'
 import * as check from './arguments.js'
 import { subscribe } from './events.js'
 import { follow } from './follow.js'
-import { asCaller, enclosingFunctions } from './function_scope.js'
+import { enclosingFunctions } from './function_scope.js'
 import type { Guard } from './guard.js'
 import { type Contender, toContender } from './inspect.js'
 import type { MutexOptions } from './mutex.js'
@@ -87,7 +87,7 @@ export class Election {
 
   /** `true` if this client certainly leads at this moment, in a {@link Election.run} of this object. Costs no round trip. */
   get isLeader(): boolean {
-    return asCaller(() => this.#native.isLeader)
+    return this.#native.isLeader
   }
 
   /**

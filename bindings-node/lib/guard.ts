@@ -1,15 +1,14 @@
 // A held lock.
 
 import type { LossHandler, Guard as NativeGuard } from '../native.cjs'
-import addon from '../native.cjs'
 import * as check from './arguments.js'
 import { defer } from './defer.js'
 import { AcquireTimeoutError, LockLostError } from './error.js'
 import { listen, unlisten } from './events.js'
-import { asCaller } from './function_scope.js'
 import { withJson } from './json.js'
 import { call, settle, unwrap } from './op.js'
 import { type CallOptions, callbackOptions, callOptions } from './options.js'
+import type { Subject } from './span.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
 
@@ -50,9 +49,8 @@ export class Guard {
   readonly node: string
 
   /**
-   * Aborts with a {@link LockLostError} when the lock is lost. Does not abort when it is released. A lock that is lost while its
-   * session lives goes to the next client when the signal's listeners have returned, or after 3/8 of the session timeout. A planned
-   * stop waits for `gracePeriod` instead.
+   * Aborts with a {@link LockLostError} when the lock is lost. Does not abort when it is released. After an outage that the session
+   * survives, other clients wait until the guard is released, or `maxHold` passes.
    *
    * @example
    * ```ts
@@ -62,6 +60,8 @@ export class Guard {
   declare readonly signal: AbortSignal
 
   readonly #native: NativeGuard
+  /** Missing for a leader, a shard or a job. */
+  readonly #subject: Subject | undefined
   readonly #hold: Hold
   #listeners: GuardListeners | undefined
 
@@ -74,10 +74,11 @@ export class Guard {
   }
 
   /** @internal */
-  constructor(native: NativeGuard) {
+  constructor(native: NativeGuard, subject?: Subject) {
     bindToThread(this)
     bindMethods(this, ['release', 'check'])
     this.#native = native
+    this.#subject = subject
     this.token = native.token
     this.node = native.node
     Object.defineProperty(this, 'signal', Guard.#signal)
@@ -101,7 +102,7 @@ export class Guard {
     const listeners = this.#listen()
     if (listeners.loss) return listeners.loss
     const loss = new AbortController()
-    const handler = asCaller(() => this.#native.lossHandler())
+    const handler = this.#native.lossHandler()
     if (this.#hold.loss) loss.abort(new LockLostError(this.#hold.loss))
     if (this.#hold.listener && !this.#hold.loss) this.#hold.handler = handler
     else handler.end()
@@ -143,7 +144,7 @@ export class Guard {
    * ```
    */
   get leaseRemaining(): number {
-    return unwrap(this.#native.leaseRemaining) || unwrap(asCaller(() => this.#native.leaseRemaining))
+    return unwrap(this.#native.leaseRemaining)
   }
 
   /**
@@ -165,8 +166,7 @@ export class Guard {
 
   /** `true` if the lock is certainly held at this moment. Costs no round trip. */
   get isHeld(): boolean {
-    // Finding out who asks is slow, so that happens only after a failure, which is final.
-    return this.#native.isHeld || asCaller(() => this.#native.isHeld)
+    return this.#native.isHeld
   }
 
   /**
@@ -184,7 +184,7 @@ export class Guard {
    * @throws {@link LockLostError} if it is not held any more, or may not be
    */
   check(): void {
-    if (!this.#native.isHeld) unwrap(asCaller(() => this.#native.check()))
+    if (!this.#native.isHeld) unwrap(this.#native.check())
   }
 
   /**
@@ -231,7 +231,7 @@ export class Guard {
   async setData(path: string, data: string | Uint8Array, options?: WriteOptions): Promise<void> {
     const { version, ...rest } = writeOptions(options)
     const [node, bytes] = [check.text('path', path), check.bytes('data', data)]
-    await call(rest, (timeout) => asCaller(() => this.#native.setData(node, bytes, version, timeout)))
+    await call(rest, (timeout) => this.#native.setData(node, bytes, version, timeout))
   }
 
   /**
@@ -245,7 +245,7 @@ export class Guard {
    */
   async create(path: string, data: string | Uint8Array, options?: CallOptions): Promise<void> {
     const [node, bytes] = [check.text('path', path), check.bytes('data', data)]
-    await call(callOptions(options), (timeout) => asCaller(() => this.#native.create(node, bytes, timeout)))
+    await call(callOptions(options), (timeout) => this.#native.create(node, bytes, timeout))
   }
 
   /**
@@ -259,7 +259,7 @@ export class Guard {
   async delete(path: string, options?: WriteOptions): Promise<void> {
     const { version, ...rest } = writeOptions(options)
     const node = check.text('path', path)
-    await call(rest, (timeout) => asCaller(() => this.#native.delete(node, version, timeout)))
+    await call(rest, (timeout) => this.#native.delete(node, version, timeout))
   }
 
   /**
@@ -307,15 +307,12 @@ export class Guard {
   }
 
   /**
-   * Notes that the function with this owner asks for locks at these paths. If one of them is its own lost lock, the function knows of
-   * the loss, although only a callback may have looked.
+   * Returns the guard's lock if that is lost, but its node stays until the guard is released.
    *
    * @internal
    */
-  static noteAskedAgain(guard: Guard, owner: number, paths: string[]): void {
-    if (guard.#native.peekLost() && paths.length > 0) {
-      addon.within([owner], () => guard.#native.isHeld)
-    }
+  static lostLock(guard: Guard): Subject | undefined {
+    return guard.#native.keepsLostNode ? guard.#subject : undefined
   }
 
   /**

@@ -32,7 +32,8 @@ export interface ReentrantMutexOptions {
  * The owner is an async context. {@link ReentrantMutex.run} begins one, unless it is called within one, and so does
  * {@link asOwner}. An owner that holds the lock acquires it again at once, without any request, through any object of the
  * same client. All its guards share one node and one token. The lock is released when the last of them is released. A
- * lost lock does not count as held: its guards stay lost, and the next call queues again.
+ * lost lock does not count as held: its guards stay lost, and the next call queues again. But inside a `run` that has lost
+ * the lock in an outage, that call rejects with {@link LockLostError}.
  *
  * Tasks that run concurrently in one context are one owner, and do not exclude each other.
  */

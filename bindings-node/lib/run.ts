@@ -2,10 +2,12 @@
 
 import * as check from './arguments.js'
 import { throwAfterClose } from './closing.js'
+import { WouldDeadlockError } from './error.js'
 import { enclosingFunctions, inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
 import type { Limits } from './options.js'
 import { newOwner } from './owner.js'
+import type { Subject } from './span.js'
 
 /** The guards of running functions, by owner. A function that never ends holds its lock, although nothing else refers to its guard. */
 const held = new Map<number, Guard>()
@@ -43,13 +45,26 @@ export async function runHolding<T>(
 }
 
 /**
- * Keeps a function from waiting for its own lost lock. `paths` are those of the locks that the caller asks for.
+ * Returns an error if the caller is inside a function that has lost this lock, and whose node stays until it ends. The core cannot
+ * tell, because it knows a caller only by its owner, which concurrent tasks share.
  *
  * @internal
  */
-export function noteAcquire(paths: string[]): void {
+export function ownLostLockError(wanted: Subject): WouldDeadlockError | undefined {
   for (const owner of enclosingFunctions()) {
     const guard = held.get(owner)
-    if (guard) Guard.noteAskedAgain(guard, owner, paths)
+    const lost = guard && Guard.lostLock(guard)
+    const path = lost && contestedPath(lost, wanted)
+    if (path === undefined) continue
+    const why = 'the caller is still inside the run() that has lost it; return from there before acquiring it again'
+    return new WouldDeadlockError(`lock ${path}: ${why}`)
   }
+  return undefined
+}
+
+/** Returns a path at which two locks of one client exclude each other. */
+function contestedPath(one: Subject, other: Subject): string | undefined {
+  const isSameClient = one.tracing === other.tracing
+  if (!isSameClient || (one.kind === 'read_lock' && other.kind === 'read_lock')) return undefined
+  return one.paths.find((path) => other.paths.includes(path))
 }

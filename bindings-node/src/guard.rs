@@ -21,7 +21,7 @@ pub struct NodeToken {
     pub token: u64,
 }
 
-/// A held lock. It is released when this is garbage collected.
+/// A held lock. Dropping it releases the lock, so TypeScript keeps each one that the program has received.
 #[napi]
 pub struct Guard(Holder);
 
@@ -46,6 +46,8 @@ enum Holder {
 
 impl From<zkcoord::Guard> for Guard {
     fn from(guard: zkcoord::Guard) -> Guard {
+        // All tasks inside an owner share its id, so a lost mutex that yielded to it could go to another task.
+        guard.forget_requester();
         Guard(Holder::Lock(guard))
     }
 }
@@ -124,10 +126,10 @@ impl Guard {
         Outcome(self.0.loss().map(|loss| loss.is_some()))
     }
 
-    /// Returns whether core's `Guard::peek_loss` has a reason.
-    #[napi(catch_unwind)]
-    pub fn peek_lost(&self) -> bool {
-        matches!(self.0.peek_loss(), Ok(Some(_)))
+    /// Core's `Guard::keeps_lost_node`.
+    #[napi(getter, catch_unwind)]
+    pub fn keeps_lost_node(&self) -> bool {
+        self.0.keeps_lost_node()
     }
 
     /// Core's `Guard::relay_loss`, with the message of the error.

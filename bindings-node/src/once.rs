@@ -166,7 +166,7 @@ pub struct OtherRun {
     pub since: f64,
 }
 
-/// The turn to run a job. It has failed if it is garbage collected without `succeed`.
+/// The turn to run a job. It has failed if its guard is released without `succeed`.
 #[napi]
 pub struct OnceRun(Arc<zkcoord::OnceRun>);
 

@@ -1,6 +1,6 @@
 //! The core's `RunLoop` and `Work`, method by method.
 
-use napi::bindgen_prelude::{Env, Function, Unknown};
+use napi::bindgen_prelude::Env;
 use napi_derive::napi;
 use zkcoord::{OnError, Verdict, WorkOutcome};
 
@@ -73,18 +73,4 @@ pub(crate) fn on_error(retry: bool) -> OnError {
 /// Core's `within`, for the numbers of JavaScript.
 pub(crate) fn within<T>(callers: Vec<f64>, body: impl FnOnce() -> T) -> T {
     zkcoord::within(callers.into_iter().map(|owner| owner as u64), body)
-}
-
-/// Core's `within`, around a function that makes native calls.
-#[napi(
-    js_name = "within",
-    ts_generic_types = "T",
-    ts_args_type = "callers: number[], body: () => T",
-    ts_return_type = "T"
-)]
-pub fn call_within<'env>(
-    callers: Vec<f64>,
-    body: Function<'env, (), Unknown<'env>>,
-) -> napi::Result<Unknown<'env>> {
-    within(callers, || body.call(()))
 }

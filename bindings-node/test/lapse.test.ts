@@ -1,18 +1,19 @@
-// Which code has seen that the lease has lapsed, and what that means for its lock. The sessions survive.
+// An outage that the session survives frees no lock, whoever checks or listens.
 
 import assert from 'node:assert/strict'
 
-import { AcquireTimeoutError, asOwner, type Client, type Guard } from 'zkcoord'
+import { AcquireTimeoutError, asOwner, type Client, LockLostError, WouldDeadlockError } from 'zkcoord'
 
-import { aborted, proxied, SHORT_SESSION, TIMEOUT } from './support.js'
+import { aborted, eventually, proxied, SHORT_SESSION, TIMEOUT } from './support.js'
 
 /** Calls `meanwhile` while the lease is over. The server still hears from the client, and keeps its session. */
 async function lapse(client: Client, proxy: { holdReplies(on?: boolean): unknown }, meanwhile: () => unknown) {
   const session = client.sessionId
-  const { signal } = await client.mutex('/probe').acquire({ timeout: TIMEOUT })
+  const probe = await client.mutex('/probe').acquire({ timeout: TIMEOUT })
   await proxy.holdReplies()
-  await aborted(signal)
+  await aborted(probe.signal)
   await meanwhile()
+  await probe.release()
   await proxy.holdReplies(false)
   await client.mutex('/probe').run(() => {}, { timeout: TIMEOUT })
   assert.equal(client.sessionId, session)
@@ -24,24 +25,41 @@ async function isTaken(client: Client, path: string): Promise<boolean> {
   return guard === null
 }
 
-proxied('a function keeps its node until it sees the loss itself', async ({ client, proxy }) => {
+proxied('a function that has seen its loss keeps its node until it ends', async ({ client, proxy }) => {
   const own = await client(SHORT_SESSION)
-  let share = (_: Guard) => {}
-  const outside = new Promise<Guard>((resolve) => (share = resolve)).then((guard) => guard.isHeld)
   await own.mutex('/lock').run(async (guard) => {
     const asked = new Promise<void>((resolve) => guard.onRevoke(resolve))
+    const { signal } = guard
     await lapse(own, proxy, async () => {
-      share(guard)
-      assert.equal(await outside, false)
-      // A timer inherits the function's scope, but may be a health check too.
-      assert.equal(await new Promise((resolve) => setTimeout(() => resolve(guard.isHeld))), false)
+      assert((await aborted(signal)) instanceof LockLostError)
+      assert.throws(guard.check, LockLostError)
     })
     assert.equal(await isTaken(own, '/lock'), true)
     assert.equal(await own.requestRevoke(guard.node), true)
     await asked
-    assert.equal(guard.isHeld, false)
-    assert.equal(await isTaken(own, '/lock'), false)
   })
+  assert.equal(await isTaken(own, '/lock'), false)
+})
+
+proxied('a lost guard keeps its node until it is released, even from its own owner', async ({ client, proxy }) => {
+  const own = await client(SHORT_SESSION)
+  // The tasks inside an owner share it, so the second call may come from another task.
+  await asOwner(async () => {
+    const locks = [own.mutex('/lock'), own.multiMutex(['/a', '/b'])]
+    const guards = await Promise.all(locks.map((lock) => lock.acquire()))
+    await lapse(own, proxy, () => assert(guards.every((guard) => !guard.isHeld)))
+    for (const lock of locks) {
+      await assert.rejects(lock.acquire({ timeout: 300 }), AcquireTimeoutError)
+      assert.equal(await lock.tryAcquire({ timeout: TIMEOUT }), null)
+    }
+    for (const guard of guards) await guard.release()
+    for (const lock of locks) await lock.run(() => {}, { timeout: TIMEOUT })
+  })
+})
+
+proxied('a function that no code has checked ends normally after a lapse', async ({ client, proxy }) => {
+  const own = await client(SHORT_SESSION)
+  assert.equal(await own.mutex('/lock').run(() => lapse(own, proxy, () => {}).then(() => 'done')), 'done')
 })
 
 proxied('an owner that has seen a loss waits for guards that it may have passed on', async ({ client, proxy }) => {
@@ -55,50 +73,70 @@ proxied('an owner that has seen a loss waits for guards that it may have passed 
   })
 })
 
-proxied('a function whose callback has seen the loss acquires its lock again', async ({ client, proxy }) => {
+proxied('a function that asks for its own lost lock gets an error', async ({ client, proxy }) => {
   const own = await client(SHORT_SESSION)
-  const lock = own.mutex('/lock')
-  await lock.run(async (guard) => {
-    await lapse(own, proxy, () => new Promise((resolve) => setTimeout(() => resolve(guard.isHeld))))
-    assert.equal(await own.mutex('/other').run(() => isTaken(own, '/lock')), true)
-    assert((await lock.run(({ token }) => token, { timeout: TIMEOUT })) > guard.token)
-  })
+  const wait = { timeout: TIMEOUT }
+  type Work = (guard: { signal: AbortSignal }) => unknown
+  const runOf = (lock: { run(fn: Work, options: object): Promise<unknown> }) => (fn: Work) => lock.run(fn, wait)
+  const ways: [(fn: Work) => Promise<unknown>, new (...args: never) => Error][] = [
+    [runOf(own.mutex('/mutex')), WouldDeadlockError],
+    [runOf(own.mutex('/handoff', { handoff: 5 })), WouldDeadlockError],
+    [runOf(own.multiMutex(['/a', '/b'])), WouldDeadlockError],
+    [runOf(own.semaphore('/slots', { permits: 1 })), WouldDeadlockError],
+    [runOf(own.rwLock('/rw').write), WouldDeadlockError],
+    [(fn) => own.locks.request('web', wait, fn), WouldDeadlockError],
+    [runOf(own.reentrantMutex('/reentrant')), LockLostError],
+  ]
+  let entered = 0
+  let resume = () => {}
+  const resumed = new Promise<void>((resolve) => (resume = resolve))
+  const running = ways.map(([run, expected]) =>
+    run(async ({ signal }) => {
+      entered++
+      await resumed
+      assert(signal.aborted)
+      await assert.rejects(run(assert.fail as never), expected)
+      await own.mutex('/other').run(() => assert.rejects(run(assert.fail as never), expected), wait)
+    }),
+  )
+  await eventually(() => entered === ways.length, 'all functions run')
+  await lapse(own, proxy, () => {})
+  resume()
+  await Promise.all(running)
+  for (const [run] of ways) await run(() => {})
 })
 
-proxied('so does one under a semaphore, or at a path with a comma', async ({ client, proxy }) => {
-  const own = await client(SHORT_SESSION)
-  for (const lock of [own.semaphore('/slots', { permits: 1 }), own.multiMutex(['/Doe, Jane', '/Doe, John'])]) {
-    await lock.run(async (guard) => {
-      await lapse(own, proxy, () => new Promise((resolve) => setTimeout(() => resolve(guard.isHeld))))
-      assert((await lock.run(({ token }) => token, { timeout: TIMEOUT })) > guard.token)
+proxied('a call that need not wait for its own function gets no such error', async ({ client, proxy }) => {
+  const [own, other] = [await client(SHORT_SESSION), await client()]
+  const [{ read }, mutex, wait] = [own.rwLock('/rw'), own.mutex('/lock'), { timeout: TIMEOUT }]
+  await read.run(async (reading) => {
+    let finish = () => {}
+    const finished = new Promise<void>((resolve) => (finish = resolve))
+    let hasStarted = false
+    const first = mutex.run(({ signal }) => {
+      hasStarted = true
+      return finished.then(() => signal.aborted)
     })
-  }
-})
-
-proxied('a leader leads again until its own function asks', async ({ client, proxy }) => {
-  const own = await client(SHORT_SESSION)
-  const election = own.election('/leader')
-  const askFromTimer = () => new Promise((resolve) => setTimeout(() => resolve(election.isLeader)))
-  const answers: unknown[] = []
-  await election.run(async () => {
-    if (answers.length > 0) return
-    await lapse(own, proxy, async () => answers.push(await askFromTimer()))
-    answers.push(await askFromTimer(), election.isLeader, await askFromTimer())
+    await eventually(() => hasStarted, 'the first task holds the mutex')
+    await lapse(own, proxy, () => assert.equal(reading.isHeld, false))
+    const second = mutex.run(() => 'second', wait)
+    finish()
+    assert.deepEqual(await Promise.all([first, second]), [true, 'second'])
+    await read.run(() => {}, wait)
+    await assert.rejects(other.rwLock('/rw').write.acquire({ timeout: 300 }), AcquireTimeoutError)
   })
-  assert.deepEqual(answers, [false, true, false, false])
 })
 
-proxied('a leader leads again after a callback has read isHeld, but not after its check', async ({ client, proxy }) => {
+proxied('a leader leads again after a lapse, unless a check has thrown', async ({ client, proxy }) => {
   const own = await client(SHORT_SESSION)
   const election = own.election('/leader')
-  const fromTimer = (look: () => unknown) => new Promise((resolve) => setTimeout(() => resolve(look())))
   const answers: unknown[] = []
   await election.run(async (guard) => {
     if (answers.length > 0) return
-    await lapse(own, proxy, async () => answers.push(await fromTimer(() => guard.isHeld)))
-    answers.push(await fromTimer(() => election.isLeader))
-    await fromTimer(() => assert.throws(guard.check))
-    answers.push(await fromTimer(() => election.isLeader))
+    await lapse(own, proxy, () => answers.push(election.isLeader, guard.isHeld))
+    answers.push(election.isLeader)
+    assert.throws(guard.check)
+    answers.push(election.isLeader)
   })
-  assert.deepEqual(answers, [false, true, false])
+  assert.deepEqual(answers, [false, false, true, false])
 })
