@@ -2,7 +2,6 @@
 
 import type { AcquireOptions as NativeOptions } from '../native.cjs'
 import * as check from './arguments.js'
-import type { Guard } from './guard.js'
 import { type CallOptions, type CheckedCallOptions, callOptions } from './options.js'
 
 /** Options of acquiring a lock, the same for all locks. */
@@ -24,15 +23,6 @@ export interface AcquireOptions extends CallOptions {
    * settled.
    */
   onQueued?: ((position: number) => void) | undefined
-}
-
-/** Options of running a function under a lock, the same for all locks. */
-export interface RunOptions extends AcquireOptions {
-  /**
-   * Rejects with a {@link LockLostError} if the lock was lost before the function ended, instead of resolving to its result. An
-   * exception of the function takes precedence. Default `false`.
-   */
-  throwOnLoss?: boolean | undefined
 }
 
 /** @internal */
@@ -59,24 +49,4 @@ export function acquireOptions<T extends AcquireOptions>(
   if (maxWaiters !== undefined) native = { ...native, maxWaiters: check.uint32('maxWaiters', maxWaiters) }
   if (onQueued !== undefined) check.callable('onQueued', onQueued)
   return { timeout, deadline, signal, native, onQueued }
-}
-
-/**
- * Checks the function to run under a lock, and wraps it if `throwOnLoss` is set.
- *
- * @internal
- */
-export function lockedWork<T>(
-  fn: (guard: Guard) => T | PromiseLike<T>,
-  options: RunOptions | undefined,
-): (guard: Guard) => T | PromiseLike<T> {
-  check.callable('fn', fn)
-  const { throwOnLoss = false } = options ?? {}
-  if (!check.boolean('throwOnLoss', throwOnLoss)) return fn
-  return async (guard) => {
-    const result = await fn(guard)
-    // A function may release its lock early, which is not a loss.
-    if (guard.isLost) guard.check()
-    return result
-  }
 }

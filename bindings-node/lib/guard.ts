@@ -8,6 +8,7 @@ import { listen, unlisten } from './events.js'
 import { withJson } from './json.js'
 import { call, settle, unwrap } from './op.js'
 import { type CallOptions, callbackOptions, callOptions } from './options.js'
+import { warnIfUnobserved } from './release_promise.js'
 import type { Subject } from './span.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
@@ -106,15 +107,19 @@ export class Guard {
     if (this.#hold.loss) loss.abort(new LockLostError(this.#hold.loss))
     if (this.#hold.listener && !this.#hold.loss) this.#hold.handler = handler
     else handler.end()
-    try {
-      this.check()
-    } catch (error) {
-      // The report of a loss waits for the event loop, which may be blocked.
-      if (this.isLost && !isAbortPostponed) loss.abort(error)
-    }
+    // The report of a loss waits for the event loop, which may be blocked.
+    if (!this.isHeld && !isAbortPostponed) this.#abortIfLost(loss)
     guards.set(loss.signal, this)
     listeners.loss = loss
     return loss
+  }
+
+  #abortIfLost(loss: AbortController): void {
+    try {
+      this.check()
+    } catch (error) {
+      if (this.isLost) loss.abort(error)
+    }
   }
 
   /**
@@ -268,8 +273,9 @@ export class Guard {
    *
    * @param options - `timeout` in milliseconds, and `signal`: they end the wait only. The lock is still released, in the
    *   background, even if the signal was aborted before the call
-   * @throws {@link AcquireTimeoutError} if it takes longer than the timeout; the signal's reason. Never
-   *   {@link LockLostError}
+   * @throws {@link LockLostError} if another client may have had the lock, and neither a check nor {@link Guard.signal} has said so: the
+   *   session has expired, the node was deleted, or `maxHold` has passed. Only the first call reports that, as a process warning if
+   *   its promise is ignored. {@link AcquireTimeoutError} if it takes longer than the timeout; the signal's reason
    *
    * @example
    * ```ts
@@ -281,9 +287,15 @@ export class Guard {
    * }
    * ```
    */
-  async release(options?: CallOptions): Promise<void> {
+  release(options?: CallOptions): Promise<void> {
+    return warnIfUnobserved(this.#release(options))
+  }
+
+  async #release(options: CallOptions | undefined): Promise<void> {
     const { timeout, ...limits } = callbackOptions(options)
     const pending = this.#native.release(timeout)
+    // The core takes a listener as told, but its report may still be waiting for the event loop.
+    if (this.#listeners?.loss && this.isLost) this.#abortIfLost(this.#listeners.loss)
     this.unwatch()
     await settle(() => pending, limits)
   }
@@ -328,10 +340,13 @@ export class Guard {
   /**
    * Releases the lock at the end of an `await using` block. Waits for 2 s at most, so that an outage does not hold up the
    * program; after that, the release goes on in the background.
+   *
+   * @throws the {@link LockLostError} of {@link Guard.release}. If the block has thrown too, JavaScript puts both errors into a
+   *   `SuppressedError`
    */
   async [Symbol.asyncDispose](): Promise<void> {
     try {
-      await this.release({ timeout: DISPOSE_TIMEOUT })
+      await this.#release({ timeout: DISPOSE_TIMEOUT })
     } catch (error) {
       if (!(error instanceof AcquireTimeoutError)) throw error
     }

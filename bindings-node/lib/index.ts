@@ -45,7 +45,7 @@ import { WindowCounter } from './window_counter.js'
 // that `new Client()` can say so.
 
 export type { Access } from './access.js'
-export type { AcquireOptions, RunOptions } from './acquire_options.js'
+export type { AcquireOptions } from './acquire_options.js'
 export type { State } from './client.js'
 export { Client } from './client.js'
 export { connect } from './connect.js'

@@ -1,8 +1,9 @@
 // Web Locks (https://w3c.github.io/web-locks/), shared by all clients of the ensemble. Each name is a read/write lock.
 
 import type { Client as NativeClient } from '../native.cjs'
-import { acquireOptions, lockedWork, type RunOptions } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions } from './acquire_options.js'
 import * as check from './arguments.js'
+import type { Guard } from './guard.js'
 import { formatSession } from './json.js'
 import { LockCalls } from './lock_calls.js'
 import { call, unwrap } from './op.js'
@@ -15,10 +16,10 @@ import { bindToThread } from './thread.js'
 export type LockMode = 'exclusive' | 'shared'
 
 /**
- * Options of {@link LockManager.request}. `throwOnLoss`, `maxHold`, `maxWaiters` and `onQueued` are additions to Web Locks; with
+ * Options of {@link LockManager.request}. `maxHold`, `maxWaiters` and `onQueued` are additions to Web Locks; with
  * `ifAvailable`, which never waits in the queue, the last two have no effect.
  */
-export interface LockOptions extends RunOptions {
+export interface LockOptions extends AcquireOptions {
   /** The mode of the lock. Default `'exclusive'`. */
   mode?: LockMode | undefined
   /** With `true`, calls back with `null` if the lock is not free, instead of waiting. Not together with `signal`. */
@@ -90,12 +91,12 @@ export class LockManager {
    *
    * @param name - any string that does not begin with `-`
    * @param options - `mode`, `ifAvailable`, `signal`, `timeout` in milliseconds, and limits of the hold and of the queue: see
-   *   {@link RunOptions}
+   *   {@link AcquireOptions}
    * @param callback - receives the lock, or `null` if `ifAvailable` is set and the lock is not free
    * @returns the result of the callback
    * @throws the exception of the callback. A `DOMException` called `NotSupportedError` for `steal`, for `ifAvailable`
    *   together with `signal`, and for a name that begins with `-`. The signal's reason. {@link InvalidArgumentError},
-   *   which is a `TypeError` or `RangeError`; otherwise the errors of {@link Mutex.acquire} and {@link Mutex.tryAcquire}
+   *   which is a `TypeError` or `RangeError`; otherwise the errors of {@link Mutex.run} and {@link Mutex.tryAcquire}
    *
    * @example
    * ```ts
@@ -119,7 +120,7 @@ export class LockManager {
     const [options, callback] = last === undefined ? [undefined, given] : [given as LockOptions, last]
     check.callable('callback', callback)
     const { mode, ifAvailable, wait } = requestOptions(options)
-    const work = lockedWork(async (guard) => {
+    const work = async (guard: Guard) => {
       const lock = {
         name,
         mode,
@@ -131,7 +132,7 @@ export class LockManager {
       }
       bindToThread(lock)
       return check.finished('callback', await (callback as (lock: Lock) => T)(Object.freeze(lock)))
-    }, options)
+    }
     const path = `${this.#path}/${toNode(name)}`
     const sides = unwrap(this.#native.rwLock(path, 'curator', {}))
     const side = mode === 'shared' ? sides.read() : sides.write()
@@ -172,7 +173,7 @@ export class LockManager {
 }
 
 function requestOptions(given: LockOptions | null | undefined) {
-  const wait = acquireOptions(given ?? undefined, 'mode', 'ifAvailable', 'steal', 'throwOnLoss')
+  const wait = acquireOptions(given ?? undefined, 'mode', 'ifAvailable', 'steal')
   const { mode = 'exclusive', ifAvailable = false, steal = false } = given ?? {}
   const checked = {
     mode: check.word('mode', mode, ['exclusive', 'shared']),

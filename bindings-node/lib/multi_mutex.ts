@@ -1,8 +1,9 @@
 // Several mutexes acquired as one: all or none.
 
 import type { Lock as NativeLock } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, lockedWork, type RunOptions } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
+import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 import { LockCalls } from './lock_calls.js'
 import type { MutexOptions } from './mutex.js'
@@ -53,14 +54,14 @@ export class MultiMutex {
    * Waits for all the locks, calls `fn` with the guard, and releases them when the result of `fn` is settled. See {@link Mutex.run}.
    *
    * @param fn - the function to call; its argument is the guard
-   * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
+   * @param options - the options of `acquire`
    * @returns the result of `fn`
-   * @throws the exception of `fn`; otherwise the errors of `acquire`
+   * @throws the exception of `fn`; otherwise the errors of `acquire`, and the {@link LockLostError} of {@link Guard.release}
    */
-  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
-    const work = lockedWork(fn, options)
-    const checked = acquireOptions(options, 'throwOnLoss')
-    return await runHolding(await this.#calls.acquire(checked), work, checked)
+  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
+    check.callable('fn', fn)
+    const checked = acquireOptions(options)
+    return await runHolding(await this.#calls.acquire(checked), fn, checked)
   }
 
   /**

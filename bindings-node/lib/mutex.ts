@@ -1,8 +1,9 @@
 // A mutual exclusion lock: at most one holder among all clients of the ensemble, served in order of arrival.
 
 import type { Lock as NativeLock } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, lockedWork, type RunOptions } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
+import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { LockCalls } from './lock_calls.js'
@@ -91,20 +92,20 @@ export class Mutex {
    * the lock does not end `fn`: pass `guard.signal` to what it calls.
    *
    * @param fn - the function to call; its argument is the guard
-   * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
+   * @param options - the options of `acquire`
    * @returns the result of `fn`
-   * @throws the exception of `fn`; otherwise the errors of `acquire`
+   * @throws the exception of `fn`; otherwise the errors of `acquire`, and the {@link LockLostError} of {@link Guard.release}
    *
    * @example
    * ```ts
    * await mutex.run(async (guard) => writeReport(guard.token, { signal: guard.signal }), { timeout: 5_000 })
    * ```
    */
-  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
-    const work = lockedWork(fn, options)
-    const checked = acquireOptions(options, 'throwOnLoss')
-    if (this.#isOwned()) return await runOwned(() => this.#calls.acquire(checked), work, checked)
-    return await runHolding(await this.#calls.acquire(checked), work, checked)
+  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
+    check.callable('fn', fn)
+    const checked = acquireOptions(options)
+    if (this.#isOwned()) return await runOwned(() => this.#calls.acquire(checked), fn, checked)
+    return await runHolding(await this.#calls.acquire(checked), fn, checked)
   }
 
   /**

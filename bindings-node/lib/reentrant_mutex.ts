@@ -1,8 +1,9 @@
 // A mutex that its owner may acquire several times.
 
 import type { Lock as NativeLock } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, lockedWork, type RunOptions } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
+import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { LockCalls } from './lock_calls.js'
@@ -52,10 +53,10 @@ export class ReentrantMutex {
    * unless `fn` leaves a guard or a waiting `acquire` behind. Later callbacks of its timers and sockets have no owner.
    *
    * @param fn - the function to call; its argument is the guard
-   * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
+   * @param options - the options of `acquire`
    * @returns the result of `fn`
    * @throws the exception of `fn`; {@link WouldDeadlockError} if the owner holds the lock in another way; otherwise the
-   *   errors of {@link Mutex.acquire}
+   *   errors of {@link Mutex.run}
    *
    * @example
    * ```ts
@@ -65,10 +66,10 @@ export class ReentrantMutex {
    * })
    * ```
    */
-  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions): Promise<T> {
-    const work = lockedWork(fn, options)
-    const checked = acquireOptions(options, 'throwOnLoss')
-    return await runOwned(() => this.#calls.acquire(checked), work, checked)
+  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
+    check.callable('fn', fn)
+    const checked = acquireOptions(options)
+    return await runOwned(() => this.#calls.acquire(checked), fn, checked)
   }
 
   /**

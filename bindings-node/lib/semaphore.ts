@@ -1,8 +1,9 @@
 // A semaphore: a number of permits, granted in order of arrival.
 
 import type { Lock as NativeLock } from '../native.cjs'
-import { type AcquireOptions, acquireOptions, lockedWork, type RunOptions } from './acquire_options.js'
+import { type AcquireOptions, acquireOptions } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
+import * as check from './arguments.js'
 import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { LockCalls } from './lock_calls.js'
@@ -61,14 +62,14 @@ export class Semaphore {
    * Waits for permits, calls `fn` with the guard, and releases them when the result of `fn` is settled. See {@link Mutex.run}.
    *
    * @param fn - the function to call; its argument is the guard
-   * @param options - the options of `acquire`, and {@link RunOptions.throwOnLoss | throwOnLoss}
+   * @param options - the options of `acquire`
    * @returns the result of `fn`
-   * @throws the exception of `fn`; otherwise the errors of `acquire`
+   * @throws the exception of `fn`; otherwise the errors of `acquire`, and the {@link LockLostError} of {@link Guard.release}
    */
-  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: RunOptions & PermitOptions): Promise<T> {
-    const work = lockedWork(fn, options)
-    const checked = acquireOptions(options, 'permits', 'throwOnLoss')
-    return await runHolding(await this.#calls.acquire(checked, permitCount(options)), work, checked)
+  async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions & PermitOptions): Promise<T> {
+    check.callable('fn', fn)
+    const checked = acquireOptions(options, 'permits')
+    return await runHolding(await this.#calls.acquire(checked, permitCount(options)), fn, checked)
   }
 
   /**

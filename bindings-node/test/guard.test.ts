@@ -149,7 +149,7 @@ scenario('a signal that is first read after the loss has aborted, and a copy has
   const lost = await mutex.acquire()
   lost.maxHold(1)
   await using next = await mutex.acquire()
-  await lost.release()
+  await assert.rejects(lost.release(), LockLostError)
   assert(lost.signal.reason instanceof LockLostError, String(lost.signal.reason))
   assert.equal({ ...next }.signal, next.signal)
   assert.equal(next.signal.aborted, false)

@@ -1,37 +1,23 @@
-// `throwOnLoss`, and values that end up in the place of options.
+// Values that end up in the place of options.
 
 import assert from 'node:assert/strict'
 import { spawnSync } from 'node:child_process'
 
-import { InvalidArgumentError, LockLostError } from 'zkcoord'
+import { InvalidArgumentError } from 'zkcoord'
 
-import { aborted, scenario, TIMEOUT } from './support.js'
+import { scenario, TIMEOUT } from './support.js'
 
-const outlast = ({ signal }: { signal: AbortSignal }) => aborted(signal).then(() => 'done')
-
-scenario('run of every lock rejects after a loss only with throwOnLoss', async ({ client }) => {
+scenario('throwOnLoss is an unknown option', async ({ client }) => {
   const own = await client()
-  const { read, write } = own.rwLock('/rw')
-  const locks = [
-    own.mutex('/a'),
-    own.reentrantMutex('/b'),
-    own.multiMutex(['/c', '/d']),
-    own.semaphore('/e', { permits: 1 }),
-  ]
-  const losing = { maxHold: 50, throwOnLoss: true }
-  for (const lock of [read, write, ...locks]) {
-    await assert.rejects(lock.run(outlast, losing), LockLostError)
-    await assert.rejects(
-      lock.run((guard) => outlast(guard).then(() => assert.fail('its own')), losing),
-      /its own/,
-    )
-    assert.equal(await lock.run(outlast, { maxHold: 50 }), 'done')
-    assert.equal(await lock.run(() => 'held', { throwOnLoss: true }), 'held')
-    assert.equal(await lock.run((guard) => guard.release().then(() => 'early'), { throwOnLoss: true }), 'early')
-    await assert.rejects(lock.run(outlast, { throwOnLoss: 1 as never }), { argument: 'throwOnLoss' })
-    await assert.rejects(lock.acquire(losing), { argument: 'options.throwOnLoss' })
-  }
-  await assert.rejects(own.locks.request('web', losing, outlast), LockLostError)
+  const [options, unknown] = [{ throwOnLoss: true } as never, { argument: 'options.throwOnLoss' }]
+  await assert.rejects(
+    own.mutex('/lock').run(() => {}, options),
+    unknown,
+  )
+  await assert.rejects(
+    own.locks.request('web', options, () => {}),
+    unknown,
+  )
 })
 
 scenario('a bare signal is obeyed where a signal is an option, and refused elsewhere', async ({ client }) => {
