@@ -35,8 +35,8 @@ export interface NodeToken {
  * the servers can grant the lock to another client, and a deletion when the client learns of it. A loss is final. Work that still runs
  * then is fenced off by {@link Guard.token}.
  *
- * A held lock does not keep the process alive. If a guard is garbage collected, its lock is released, with a process
- * warning. So keep the guard, or its {@link Guard.signal}, for as long as the work lasts.
+ * A held lock does not keep the process alive. A guard that is never released holds its lock until the client is closed or the process
+ * ends, even if nothing refers to it.
  */
 export class Guard {
   /**
@@ -63,8 +63,16 @@ export class Guard {
   readonly #native: NativeGuard
   /** Missing for a leader, a shard or a job. */
   readonly #subject: Subject | undefined
-  readonly #hold: Hold
-  #listeners: GuardListeners | undefined
+  /** The number under which the guard's events arrive; 0 when they have ended. Its listener keeps the guard from the collector. */
+  #listener: number
+  /** The message of the loss; empty if none was reported. */
+  #lossMessage = ''
+  /** Made when the signal is first read. */
+  #loss: AbortController | undefined
+  /** Keeps the node of a lost lock until the listeners of the signal have run. A guard whose signal was never read has none. */
+  #lossHandler: LossHandler | undefined
+  #revokeListeners: (() => void)[] | undefined
+  #onEnd: (() => void) | undefined
 
   /** A property of each guard, so that a copy such as `{ ...guard }` has it too. */
   static readonly #signal = {
@@ -83,34 +91,36 @@ export class Guard {
     this.token = native.token
     this.node = native.node
     Object.defineProperty(this, 'signal', Guard.#signal)
-    this.#hold = { node: this.node, loss: '', listeners: undefined, listener: 0, handler: undefined }
     // Listen at once, even if the program only polls the guard: the core watches a node with a listener much earlier.
-    this.#hold.listener = listen(toListeners(this.#hold))
-    unwrap(native.onLost(this.#hold.listener))
-    forgotten.register(this, this.#hold, this)
+    this.#listener = listen((loss) => (loss ? this.#reportLoss(loss) : this.#reportRevoke()))
+    unwrap(native.onLost(this.#listener))
   }
 
-  /** Returns the listeners, and makes them at the first call, because most short holds have none. */
-  #listen(): GuardListeners {
-    if (this.#listeners) return this.#listeners
-    this.#listeners = { loss: undefined, revoke: [] }
-    this.#hold.listeners = new WeakRef(this.#listeners)
-    return this.#listeners
+  #reportLoss(message: string): void {
+    this.#lossMessage = message
+    this.#loss?.abort(new LockLostError(message))
+    this.#lossHandler?.end()
+    // While the node stays, the guard must stay too, and a request to release it may still follow.
+    if (!this.#native.keepsLostNode) this.unwatch()
+  }
+
+  #reportRevoke(): void {
+    const listener = this.#revokeListeners?.shift()
+    // An exception of the listener is uncaught, and does not stop other events.
+    if (listener) defer(listener)
   }
 
   /** Returns the controller of the signal. From the first call on, the end of the lease is a loss. */
   #listenForLoss(): AbortController {
-    const listeners = this.#listen()
-    if (listeners.loss) return listeners.loss
+    if (this.#loss) return this.#loss
     const loss = new AbortController()
     const handler = this.#native.lossHandler()
-    if (this.#hold.loss) loss.abort(new LockLostError(this.#hold.loss))
-    if (this.#hold.listener && !this.#hold.loss) this.#hold.handler = handler
+    if (this.#lossMessage) loss.abort(new LockLostError(this.#lossMessage))
+    if (this.#listener && !this.#lossMessage) this.#lossHandler = handler
     else handler.end()
     // The report of a loss waits for the event loop, which may be blocked.
     if (!this.isHeld && !isAbortPostponed) this.#abortIfLost(loss)
-    guards.set(loss.signal, this)
-    listeners.loss = loss
+    this.#loss = loss
     return loss
   }
 
@@ -202,7 +212,7 @@ export class Guard {
 
   /**
    * Calls `listener` once when a release of the lock is requested, or soon if that has already happened. Never calls it
-   * after {@link Guard.release}. Keeps neither the process nor the guard alive.
+   * after {@link Guard.release}. Does not keep the process alive.
    *
    * @throws {@link InvalidArgumentError} if the listener is not a function
    *
@@ -212,8 +222,9 @@ export class Guard {
    * ```
    */
   onRevoke(listener: () => void): void {
-    this.#listen().revoke.push(check.callable('listener', listener))
-    unwrap(this.#native.onRevoke(this.#hold.listener))
+    this.#revokeListeners ??= []
+    this.#revokeListeners.push(check.callable('listener', listener))
+    unwrap(this.#native.onRevoke(this.#listener))
   }
 
   /**
@@ -295,7 +306,7 @@ export class Guard {
     const { timeout, ...limits } = callbackOptions(options)
     const pending = this.#native.release(timeout)
     // The core takes a listener as told, but its report may still be waiting for the event loop.
-    if (this.#listeners?.loss && this.isLost) this.#abortIfLost(this.#listeners.loss)
+    if (this.#loss && this.isLost) this.#abortIfLost(this.#loss)
     this.unwatch()
     await settle(() => pending, limits)
   }
@@ -310,12 +321,12 @@ export class Guard {
   }
 
   /**
-   * Sets the function to call when the guard is released or garbage collected.
+   * Sets the function to call when the guard is released, or its lost node has gone.
    *
    * @internal
    */
   static onEnd(guard: Guard, callback: () => void): void {
-    guard.#hold.onEnd = callback
+    guard.#onEnd = callback
   }
 
   /**
@@ -328,13 +339,15 @@ export class Guard {
   }
 
   /**
-   * Ends the events of a lock that is being released, and the warning if the guard is garbage collected.
+   * Ends the events of a lock that is being released or has gone, so that the guard can be garbage collected.
    *
    * @internal
    */
   unwatch(): void {
-    forgotten.unregister(this)
-    stopListening(this.#hold)
+    unlisten(this.#listener)
+    this.#listener = 0
+    this.#onEnd?.()
+    this.#lossHandler?.end()
   }
 
   /**
@@ -353,73 +366,11 @@ export class Guard {
   }
 }
 
-/** The guard of each signal. Work that only has the signal still needs the lock, so the signal keeps its guard alive. */
-const guards = new WeakMap<AbortSignal, Guard>()
-
-/**
- * The listeners of a guard. Only the guard refers to them, so that a listener that refers to the guard does not keep the guard from
- * being garbage collected.
- */
-interface GuardListeners {
-  /** Made when the signal is first read. */
-  loss: AbortController | undefined
-  revoke: (() => void)[]
-}
-
-/** The facts about a guard that remain when it is garbage collected. */
-interface Hold {
-  node: string
-  /** The message of the loss; empty if there was none. */
-  loss: string
-  listeners: WeakRef<GuardListeners> | undefined
-  /** The number under which the guard's events arrive; 0 when they have ended. */
-  listener: number
-  /** Keeps the node of a lost lock until the listeners of the signal have run. A guard whose signal was never read has none. */
-  handler: LossHandler | undefined
-  onEnd?: () => void
-}
-
-function stopListening(hold: Hold): void {
-  unlisten(hold.listener)
-  hold.listener = 0
-  hold.onEnd?.()
-  hold.handler?.end()
-}
-
-/**
- * Passes the events of a guard on: the message of a loss, or an empty text for a request to release the lock. A function of its own,
- * so that it cannot refer to the guard.
- */
-function toListeners(hold: Hold): (text: string) => void {
-  return (loss) => {
-    if (loss) {
-      hold.loss = loss
-      hold.listeners?.deref()?.loss?.abort(new LockLostError(loss))
-      // A request to release may still follow, if the node stays for a function that is running.
-      hold.handler?.end()
-    } else {
-      const listener = hold.listeners?.deref()?.revoke.shift()
-      // An exception of the listener is uncaught, and does not stop other events.
-      if (listener) defer(listener)
-    }
-  }
-}
-
 function writeOptions(options: WriteOptions | undefined) {
   const checked = callOptions(options, 'version')
   const { version = -1 } = options ?? {}
   return { version: check.version(version), ...checked }
 }
-
-/** Warns of guards that are garbage collected while they hold their lock. The addon releases the lock. */
-const forgotten = new FinalizationRegistry<Hold>((hold) => {
-  stopListening(hold)
-  if (hold.loss) return
-  const message =
-    `The guard of the lock ${hold.node} was garbage collected before it was released, so its lock was released. ` +
-    'Call its release() method, or declare it with `await using`.'
-  process.emitWarning(message, { type: 'ZkcoordWarning', code: 'ZKCOORD_GUARD_FORGOTTEN' })
-})
 
 /**
  * The time that the end of a block waits for the release of its lock, in milliseconds.

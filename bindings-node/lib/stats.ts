@@ -4,7 +4,7 @@ import type { WaitStats as NativeWaitStats } from '../native.cjs'
 import * as check from './arguments.js'
 
 /**
- * Statistics of the times for which locks were held. A hold counts when its guard is released or garbage collected, and
+ * Statistics of the times for which locks were held. A hold counts when its guard is released, and
  * not if the lock is lost. Times are in milliseconds. Mean, deviation and quantiles cover the latest 1 024 holds.
  */
 export interface HoldStats {

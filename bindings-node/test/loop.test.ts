@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 
 import { endsWith, run } from './process.js'
-import { eventually, REFUSING, scenario, TIMEOUT } from './support.js'
+import { eventually, proxied, REFUSING, SHORT_SESSION, scenario, TIMEOUT } from './support.js'
 
 scenario('an idle client and a held guard do not keep a process alive', async ({ hosts }) => {
   const { ended } = run(
@@ -60,30 +60,61 @@ scenario('connecting keeps a process alive', async ({ hosts }) => {
   assert.deepEqual(await ended, endsWith('ERR_ZKCOORD_CONNECTION_LOST\n'))
 })
 
-scenario('a guard that is garbage collected releases its lock, with a warning', async ({ hosts, client }) => {
-  const { ended } = run(
+scenario('a dropped guard keeps its lock, its listeners and its client', async ({ hosts, client, children }) => {
+  const { ended, output } = run(
     hosts,
     `
     import { setTimeout as sleep } from 'node:timers/promises'
-    let warning
-    process.on('warning', (emitted) => (warning = emitted))
-    await (async () => {
-      const guard = await mutex.acquire()
-      guard.onRevoke(() => guard.release())
-      guard.signal.addEventListener('abort', () => guard.release())
+    let isAsked = false
+    const node = await (async () => {
+      const dropped = await connect(hosts)
+      await dropped.semaphore('/slots', { permits: 1 }).acquire()
+      await dropped.once('/job').begin()
+      const guard = await dropped.mutex('/lock').acquire()
+      guard.onRevoke(() => (isAsked = true))
+      return guard.node
     })()
-    while (!warning) {
+    for (let n = 0; n < 10; n++) {
       await sleep(10)
       gc()
     }
-    console.log(warning.name, warning.code, warning.message.includes('/lock/'))
-    await (await mutex.acquire({ timeout: ${TIMEOUT} })).release()
-    console.log('free')`,
+    console.log(node)
+    while (!isAsked) await sleep(10)`,
     '--expose-gc',
-    '--no-warnings',
   )
-  assert.deepEqual(await ended, endsWith('ZkcoordWarning ZKCOORD_GUARD_FORGOTTEN true\nfree\n'))
-  await (await (await client()).mutex('/lock').acquire({ timeout: 0 })).release()
+  await eventually(() => output() !== '', 'the child has run its garbage collections')
+  const [other, node] = [await client(), output().trim()]
+  assert.equal(await other.mutex('/lock').tryAcquire({ timeout: TIMEOUT }), null)
+  assert.equal((await children('/slots/leases')).length, 1)
+  assert.equal((await other.once('/job').status()).running, true)
+  assert(await other.requestRevoke(node))
+  assert.deepEqual(await ended, endsWith(`${node}\n`))
+  await other.mutex('/lock').run(() => {}, { timeout: TIMEOUT })
+})
+
+proxied('a dropped guard keeps its node after a lapse', async ({ hosts, proxy }) => {
+  const { ended, output } = run(
+    hosts,
+    `
+    import { setTimeout as sleep } from 'node:timers/promises'
+    const brief = await connect(hosts, ${JSON.stringify(SHORT_SESSION)})
+    let isLost = false
+    await (async () => (await brief.mutex('/lock').acquire()).signal.addEventListener('abort', () => (isLost = true)))()
+    console.log('held')
+    while (!isLost) await sleep(10)
+    console.log('lost')
+    for (let n = 0; n < 10; n++) {
+      await brief.counter('/n').get()
+      gc()
+    }
+    console.log(await brief.mutex('/lock').tryAcquire({ timeout: ${TIMEOUT} }))`,
+    '--expose-gc',
+  )
+  await eventually(() => output() === 'held\n', 'the child holds the lock')
+  await proxy.holdReplies()
+  await eventually(() => output() === 'held\nlost\n', 'the lease has ended')
+  await proxy.holdReplies(false)
+  assert.equal((await ended).output, 'held\nlost\nnull\n')
 })
 
 scenario('a guard of which only the signal is kept holds its lock', async ({ hosts, observer, chroot }) => {
@@ -130,47 +161,34 @@ scenario('a client that is garbage collected keeps no lock', async ({ hosts }) =
   assert.deepEqual(await ended, endsWith('1\n0\n'))
 })
 
-scenario('a listener of onRevoke is not collected before its guard', async ({ hosts, client }) => {
-  const { ended, output } = run(
-    hosts,
-    `
-    import { setTimeout as sleep } from 'node:timers/promises'
-    const guard = await mutex.acquire()
-    guard.onRevoke(() => guard.release().then(() => console.log('released')))
-    for (let n = 0; n < 5; n++) {
-      await sleep(10)
-      gc()
-    }
-    console.log(guard.node)
-    while (guard.isHeld) await sleep(10)`,
-    '--expose-gc',
-  )
-  await eventually(() => output() !== '', 'the child has run its garbage collections')
-  const node = output().trim()
-  assert(await (await client()).requestRevoke(node))
-  assert.deepEqual(await ended, endsWith(`${node}\nreleased\n`))
-})
-
-scenario('a released or lost guard is garbage collected without a warning', async ({ hosts }) => {
+scenario('a guard that is released, or whose node has gone, is garbage collected', async ({ hosts }) => {
   const { ended } = run(
     hosts,
     `
     import { setTimeout as sleep } from 'node:timers/promises'
-    await (async () => (await mutex.acquire()).release())()
+    const ways = {
+      release: (guard) => guard.release(),
+      maxHold: (guard) => guard.maxHold(1),
+      close: () => client.close(),
+    }
+    const kept = new Set(Object.keys(ways))
+    globalThis.collected = new FinalizationRegistry((way) => kept.delete(way))
     await (async () => {
-      const { signal } = await mutex.acquire()
-      await client.close()
-      // Another thread reports the loss.
-      while (!signal.aborted) await sleep(10)
+      for (const [way, end] of Object.entries(ways)) {
+        const guard = await mutex.acquire()
+        guard.signal.addEventListener('abort', () => guard.token)
+        collected.register(guard, way)
+        await end(guard)
+      }
     })()
-    for (let n = 0; n < 5; n++) {
+    for (let n = 0; n < 500 && kept.size > 0; n++) {
       await sleep(10)
       gc()
     }
-    console.log('done')`,
+    console.log([...kept])`,
     '--expose-gc',
   )
-  assert.deepEqual(await ended, endsWith('done\n'))
+  assert.deepEqual(await ended, endsWith('[]\n'))
 })
 
 scenario('a pending call survives a garbage collection', async ({ hosts, client, children }) => {
