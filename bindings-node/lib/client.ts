@@ -451,11 +451,14 @@ export class Client {
   }
 
   /**
-   * Closes the client: ends its session, which releases all its locks. Pending calls reject with {@link ClosedError}. Can
+   * Closes the client: ends its session, which releases its locks. Pending calls reject with {@link ClosedError}. Can
    * be called again.
    *
    * First it waits for the function of every `run`, `serve` and `locks.request`, for `gracePeriod` at most. Their signals abort at once,
    * those of jobs after two thirds of that time. If a leader, shard or job calls this, the session ends when its function does.
+   * A function that is still running then keeps its lock until it ends, `maxHold` passes, or the process exits. A guard from `acquire`
+   * is lost at once, even in an `await using` block.
+   *
    * Do not await it inside a lock's `run`: it would wait for that function for the whole grace period.
    *
    * @param options - `timeout` in milliseconds, of which running functions get three quarters at most, and `signal`. The client is

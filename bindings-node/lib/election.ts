@@ -92,7 +92,7 @@ export class Election {
 
   /**
    * Ends every {@link Election.run} of this object. If one of them leads, its `guard.signal` aborts, and the next candidate leads
-   * when its function has ended, after the grace period at the latest.
+   * when its function has ended.
    *
    * @returns `true` if this client led
    */

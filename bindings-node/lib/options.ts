@@ -40,8 +40,9 @@ export interface ConnectOptions {
   /** The maximum duration of connecting, in milliseconds. Default 10 000. */
   connectTimeout?: number | undefined
   /**
-   * The milliseconds for which a planned stop waits for running functions: `leave`, `resign`, the move of a shard, or `close`. From 0
-   * to 24 h; by default 3/8 of the session timeout. It never extends a lease or a `maxHold`.
+   * The milliseconds for which `close` waits for running functions. A function that runs for longer after a planned stop (`leave`,
+   * `resign`, the move of a shard, or `close`) keeps its lock, with a warning. From 0 to 24 h; by default 3/8 of the session timeout.
+   * It never extends a lease or a `maxHold`.
    */
   gracePeriod?: number | undefined
   /** The text by which others recognize this client in a queue. Default `host:pid`. */

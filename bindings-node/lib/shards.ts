@@ -38,7 +38,7 @@ export class Shards {
    * Joins as a worker, and calls `fn` for each shard that it gets. Keeps the process alive.
    *
    * - If the shard moves or is lost, `guard.signal` aborts. `fn` must end, and an exception is then only logged. The next
-   *   owner waits for that, for the grace period at most. During a move, guarded writes still succeed.
+   *   owner waits for that. During a move, guarded writes still succeed.
    * - If `fn` ends earlier, it is called again with a new guard, at most once a second.
    * - If `fn` throws earlier, this worker leaves, so that others take its shards, and `run` throws it.
    * - {@link Shards.leave} and `signal` end `run`. Whatever ends it, it waits until all calls of `fn` have ended.
@@ -67,7 +67,7 @@ export class Shards {
 
   /**
    * Ends every {@link Shards.run} of this object, and does not wait for that. The signals of its guards abort. Another worker gets each
-   * shard when its function has ended, after the grace period at the latest.
+   * shard when its function has ended.
    */
   leave(): void {
     this.#native.leave()
