@@ -57,6 +57,7 @@ export class Client {
 
   readonly #native: NativeClient
   readonly #recipes: Recipes
+  readonly #closing = new AbortController()
 
   /** @internal */
   constructor(client: NativeClient, locksPath: string) {
@@ -70,7 +71,7 @@ export class Client {
     })
     bindMethods(this, ['close'])
     this.#native = client
-    this.#recipes = new Recipes(client, tracingOf(this))
+    this.#recipes = new Recipes(client, tracingOf(this), this.#closing.signal)
     this.locks = new LockManager(client, locksPath, tracingOf(this))
   }
 
@@ -469,6 +470,7 @@ export class Client {
     const { timeout, ...limits } = callbackOptions(options)
     const pending = this.#native.close(enclosingFunctions(), timeout)
     trackClose(pending)
+    this.#closing.abort()
     await settle(() => pending, limits)
   }
 

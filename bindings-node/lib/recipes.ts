@@ -24,10 +24,12 @@ import { WindowCounter, type WindowCounterOptions } from './window_counter.js'
 export class Recipes {
   readonly #native: Client
   readonly #tracing: Tracing
+  readonly #closing: AbortSignal
 
-  constructor(native: Client, tracing: Tracing) {
+  constructor(native: Client, tracing: Tracing, closing: AbortSignal) {
     this.#native = native
     this.#tracing = tracing
+    this.#closing = closing
   }
 
   mutex(path: string, options?: MutexOptions): Mutex {
@@ -84,7 +86,8 @@ export class Recipes {
   shards(path: string, options: ShardsOptions): Shards {
     const given = check.options<ShardsOptions>(options, ['count', ...LABELS])
     const count = check.uint32('count', given.count)
-    return new Shards(unwrap(this.#native.shards(check.text('path', path), count, labelsOf(given))), path)
+    const native = unwrap(this.#native.shards(check.text('path', path), count, labelsOf(given)))
+    return new Shards(native, path, this.#closing)
   }
 
   counter(path: string, options?: CounterOptions): Counter {

@@ -1,13 +1,13 @@
 // Calls the functions that a run loop of the core asks for, and reports how they ended. The core decides what follows.
 
-import type { Guard as NativeGuard, RunLoop, Work } from '../native.cjs'
+import type { Guard as NativeGuard, Pending, RunLoop, Work } from '../native.cjs'
 import { onAbort } from './abort.js'
 import * as check from './arguments.js'
-import { ClosedError, LockLostError } from './error.js'
+import { CancelledError, ClosedError, LockLostError } from './error.js'
 import { inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
 import { publishFailure } from './log.js'
-import { settle } from './op.js'
+import { cancel, settle } from './op.js'
 import { newOwner } from './owner.js'
 
 interface Options<Handler> {
@@ -18,6 +18,8 @@ interface Options<Handler> {
 interface DriveOptions extends Options<(shard: number, error: unknown) => unknown> {
   /** Asks for no work while a function runs, because that would keep the process alive. */
   isSequential?: boolean
+  /** Aborts when the client begins to close. From then on, no loop asks for work while a function runs. */
+  closing?: AbortSignal
   /** Returns whether the run was told to end. Its signal then no longer makes it reject. */
   isLeaving?: () => boolean
 }
@@ -48,7 +50,7 @@ export function loopOptions<Handler>(options: Options<Handler> | undefined): Opt
 export async function drive<T>(
   loop: RunLoop,
   fn: (shard: number, guard: Guard) => T | PromiseLike<T>,
-  { signal, onError, isSequential, isLeaving }: DriveOptions,
+  { signal, onError, isSequential, closing, isLeaving }: DriveOptions,
 ): Promise<T | null> {
   // How a function ended takes precedence over why the loop did.
   let end: { result: T } | { error: unknown } | undefined
@@ -85,8 +87,19 @@ export async function drive<T>(
   }
 
   const unsubscribe = signal && onAbort(signal, () => isLeaving?.() || leave(signal.reason))
+  let asking: Pending<[Work, NativeGuard] | null> | undefined
+  const stopWatchingClose = closing && onAbort(closing, () => asking && cancel(asking))
+  const next = async (): Promise<[Work, NativeGuard] | null> => {
+    if (closing?.aborted) await Promise.all(calls)
+    try {
+      return await settle(() => (asking = loop.next()), { signal, isCancellable: false })
+    } catch (error) {
+      if (error instanceof CancelledError) return await next()
+      throw error
+    }
+  }
   for (;;) {
-    const offer = await settle(() => loop.next(), { signal, isCancellable: false }).catch(leave)
+    const offer = await next().catch(leave)
     if (!offer) break
     const performing: Promise<void> = perform(...offer).finally(() => calls.delete(performing))
     calls.add(performing)
@@ -94,6 +107,7 @@ export async function drive<T>(
   }
   await Promise.all(calls)
   unsubscribe?.()
+  stopWatchingClose?.()
   const outcome = end ?? stop ?? { result: null }
   if ('error' in outcome) throw outcome.error
   return outcome.result

@@ -27,15 +27,17 @@ export interface ShardsOptions {
  */
 export class Shards {
   readonly #native: NativeShards
+  readonly #closing: AbortSignal
 
   /** @internal */
-  constructor(native: NativeShards, path: string) {
+  constructor(native: NativeShards, path: string, closing: AbortSignal) {
     bindToThread(this, { path })
     this.#native = native
+    this.#closing = closing
   }
 
   /**
-   * Joins as a worker, and calls `fn` for each shard that it gets. Keeps the process alive.
+   * Joins as a worker, and calls `fn` for each shard that it gets. Keeps the process alive until the client is closed.
    *
    * - If the shard moves or is lost, `guard.signal` aborts. `fn` must end, and an exception is then only logged. The next
    *   owner waits for that. During a move, guarded writes still succeed.
@@ -62,7 +64,8 @@ export class Shards {
   ): Promise<void> {
     check.callable('fn', fn)
     const checked = loopOptions(options)
-    await drive(unwrap(this.#native.runLoop(enclosingFunctions(), checked.onError !== undefined)), fn, checked)
+    const loop = unwrap(this.#native.runLoop(enclosingFunctions(), checked.onError !== undefined))
+    await drive(loop, fn, { ...checked, closing: this.#closing })
   }
 
   /**
