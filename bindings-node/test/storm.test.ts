@@ -65,6 +65,42 @@ for (const { name, pathOf, within } of storms) {
   })
 }
 
+const ABORTS = FULL ? 10_000 : 500
+
+for (const method of ['run', 'acquire'] as const) {
+  scenario(`${ABORTS} aborts at random moments of ${method} leave no lock held`, async ({ client, children }) => {
+    const own = await client()
+    let [aborted, calls] = [0, 0]
+    const lane = async (path: string) => {
+      const mutex = own.mutex(path)
+      // Adapts to the machine, so that about half of the aborts come too late.
+      let span = 2
+      while (aborted < ABORTS) {
+        const controller = new AbortController()
+        const { signal } = controller
+        const end = performance.now() + Math.random() * span
+        const abort = () => (performance.now() < end ? setImmediate(abort) : controller.abort('enough'))
+        setImmediate(abort)
+        calls++
+        try {
+          if (method === 'run') await mutex.run(() => {}, { signal })
+          else await (await mutex.acquire({ signal })).release()
+          span /= 1.3
+        } catch (error) {
+          assert.equal(error, 'enough')
+          aborted++
+          span *= 1.3
+        }
+      }
+      await mutex.run(() => {}, { timeout: TIMEOUT })
+      assert.deepEqual(await children(path), [])
+    }
+    await Promise.all(Array.from({ length: 16 }, (_, number) => lane(`/locks/${number}`)))
+    console.log(`${method}: ${aborted} of ${calls} calls aborted`)
+    assert.deepEqual(warnings, [])
+  })
+}
+
 scenario(`${CALLS} calls of all kinds with one signal`, async ({ client, children }) => {
   const own = await client()
   const holder = await (await client()).mutex('/lock').acquire()
