@@ -51,7 +51,8 @@ export class Guard {
 
   /**
    * Aborts with a {@link LockLostError} when the lock is lost. Does not abort when it is released. After an outage that the session
-   * survives, other clients wait until the guard is released, or `maxHold` passes.
+   * survives, other clients wait until the guard is released, or `maxHold` passes. After `maxHold`, they wait until the signal's
+   * listeners have returned, for 3/8 of the session timeout at most.
    *
    * @example
    * ```ts

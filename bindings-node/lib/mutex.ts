@@ -67,9 +67,8 @@ export class Mutex {
    * @param options - `timeout` in milliseconds, `signal`, and limits of the hold and of the queue: see {@link AcquireOptions}
    * @throws {@link AcquireTimeoutError} if the timeout passes first, also while no server can be reached, or too many callers wait;
    *   {@link WouldDeadlockError} if its own {@link asOwner | owner} holds the lock, or if it is called inside a {@link Mutex.run}
-   *   that has lost this lock in an outage; {@link NotAuthorizedError},
-   *   {@link QuotaExceededError}, {@link SequenceExhaustedError}, {@link ClosedError}, {@link InvalidArgumentError}; the
-   *   signal's reason. In all of these cases nothing is held and no node is left
+   *   that has lost this lock in an outage; {@link NotAuthorizedError}, {@link QuotaExceededError}, {@link SequenceExhaustedError},
+   *   {@link ClosedError}, {@link InvalidArgumentError}; the signal's reason. In all of these cases nothing is held and no node is left
    *
    * @example
    * ```ts

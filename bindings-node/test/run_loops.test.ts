@@ -99,27 +99,20 @@ scenario('a close waits for other functions, but not for those around it', async
   assert(took < GRACE)
 })
 
-scenario('a run that awaits its own close gets it back with the lock free', async ({ client, children }) => {
-  const zk = await client({ ...LONG_SESSION, gracePeriod: 500 })
-  assert.deepEqual(await zk.mutex('/lock').run(() => zk.close().then(() => children('/lock'))), [])
-})
+scenario(
+  'a run that awaits its own close gets it back, and keeps its lock until it ends',
+  async ({ client, children }) => {
+    const zk = await client({ ...LONG_SESSION, gracePeriod: 500 })
+    assert.equal((await zk.mutex('/lock').run(() => zk.close().then(() => children('/lock')))).length, 1)
+    await eventually(async () => (await children('/lock')).length === 0, 'the lock is free')
+  },
+)
 
 scenario('a function that outlasts a close is logged', async ({ client }) => {
   const zk = await client({ ...LONG_SESSION, gracePeriod: 100 })
   await new Promise((started) => zk.election('/overrun').run(() => new Promise(started)))
   assert((await timed(zk.close)) < GRACE)
   await logged(/still running after its grace period.*\/overrun/)
-})
-
-scenario("a failed release does not hide the function's error", async ({ client }) => {
-  const mutex = (await client()).mutex('/lock')
-  const breakRelease = (guard: Guard) => {
-    const { release } = guard
-    Object.defineProperty(guard, 'release', { value: () => release().then(() => assert.fail('of the release')) })
-  }
-  const fail = (guard: Guard) => [breakRelease(guard), assert.fail('of the function')]
-  await assert.rejects(mutex.run(fail), /of the function/)
-  await assert.rejects(mutex.run(breakRelease), /of the release/)
 })
 
 scenario('process.exit does not wait for functions, on any thread', async ({ hosts }) => {

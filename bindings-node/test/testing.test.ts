@@ -43,13 +43,14 @@ test('the program of the manual runs', async () => {
   assert.deepEqual(await page.run(program, REFUSING).ended, page.prints(''))
 })
 
-test('a lock is lost during a long pause, and is available afterwards', async () => {
+test('a lock is lost during a long pause, and is available after its release', async () => {
   await using server = await MemoryServer.start()
   await using client = await connect(server.hosts, SHORT_SESSION)
   const guard = await client.mutex('/lock').acquire()
   server.pause()
   await aborted(guard.signal)
   server.resume()
+  await guard.release()
   await using other = await connect(server.hosts)
   assert((await other.mutex('/lock').run(({ token }) => token)) > guard.token)
 })
