@@ -15,7 +15,7 @@
 use std::sync::Arc;
 
 use super::HeldNode;
-use super::state::{Event, Phase, State};
+use super::state::{Event, Holder, Phase, State};
 use crate::session::{Loss, TrackedNode, Waiting};
 
 /// Marks a block as running under a node, until this is dropped.
@@ -23,7 +23,11 @@ pub(crate) struct Block(Arc<HeldNode>);
 
 impl Drop for Block {
     fn drop(&mut self) {
-        self.0.state.lock().blocks -= 1;
+        // A block ends just after its hold. A lapse in between retains the node, and no later release would end that.
+        self.0.apply(|state| {
+            state.blocks -= 1;
+            (state.blocks == 0 && state.holder == Holder::Recipe).then_some(Event::HoldsEnd)
+        });
         self.0.changed.notify_waiters();
     }
 }
