@@ -20,7 +20,6 @@ async function attempt(call) {
 async function runForLeader() {
   const client = await connect(hosts, { sessionTimeout: 4_000 })
   const mutex = client.mutex('/election')
-  const lost = []
   console.log('ready')
   while (!stopped) {
     const guard = await attempt(mutex.acquire({ timeout: 500 }))
@@ -28,8 +27,7 @@ async function runForLeader() {
       await attempt(guard.setData('/leader', String(guard.token)))
       await sleep(10)
     }
-    if (guard?.isHeld) await guard.release()
-    else if (guard) lost.push(guard)
+    await attempt(guard?.release())
   }
   await client.close()
 }

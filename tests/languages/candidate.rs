@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{scope, sleep};
 use std::time::Duration;
 
-use zkcoord::{Client, Result};
+use zkcoord::{Client, Result, thread_owner};
 
 const SESSION_TIMEOUT: Duration = Duration::from_secs(4);
 
@@ -13,7 +13,7 @@ static STOPPED: AtomicBool = AtomicBool::new(false);
 
 fn run_for_leader(hosts: &str) -> Result<()> {
     let client = Client::builder(hosts).session_timeout(SESSION_TIMEOUT).connect().wait()?;
-    let mutex = client.mutex("/election");
+    let mutex = client.mutex("/election").asked_by(thread_owner());
     let mut lost = Vec::new();
     println!("ready");
     while !STOPPED.load(Ordering::Relaxed) {

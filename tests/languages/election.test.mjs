@@ -5,8 +5,9 @@
 //
 // A candidate (`candidate.rs`, `.c`, `.py`, `.mjs`) gets the server's address and the number of candidates as arguments, and
 // prints `ready` for each candidate that is connected. Each candidate has a client of its own. It acquires the mutex and writes
-// its token to `/leader` through the guard for as long as it leads. It keeps every guard that it loses, and never releases it,
-// because a lost guard must not be in anybody's way. At the end of the standard input it stops.
+// its token to `/leader` through the guard for as long as it leads. It keeps every guard that it loses, because a lost mutex
+// yields to the thread that acquired it. Only Node, which has no such threads, releases them. At the end of the standard input
+// it stops.
 
 import assert from 'node:assert/strict'
 import { after, test } from 'node:test'

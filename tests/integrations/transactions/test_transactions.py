@@ -40,23 +40,23 @@ def deposit(number, receipt):
 SETUPS = {
     "django_transaction": (
         "gunicorn --preload --workers 3 --threads 8 --bind 127.0.0.1:$PORT bank",
-        {"@transaction.non_atomic_requests\n": "", ", transaction.atomic(durable=True)": ""},
+        {"@transaction.non_atomic_requests\n": "", "with transaction.atomic(durable=True)": "if True"},
     ),
     "fastapi_transaction": (
         "uvicorn --workers 2 --timeout-worker-healthcheck 60 --port $PORT bank:app",
         {
             "import BackgroundTasks,": "import BackgroundTasks, Depends,",
             "tasks: BackgroundTasks": "session=Depends(committing_session)",
-            ", Session.begin() as session": "",
+            "with Session.begin() as session": "if True",
             "tasks.add_task(send_receipt, number)": "",
         },
     ),
     "express_transaction": (
         "node bank.mjs",
         {
-            "mutex.run((guard) => transaction(guard, (db) => deposit(db, number)), { timeout: 5_000 })": (
-                "transaction({ check() {} }, (db) => mutex.run(() => deposit(db, number)))"
-            )
+            "mutex.run(async (guard) => {": "transaction({ check() {} }, async (db) => {",
+            "transaction(guard, (db) => deposit(db, number))": "mutex.run(() => deposit(db, number))",
+            "    response.send('deposited\\n')\n  }, { timeout: 5_000 })": "  })\n  response.send()",
         },
     ),
 }
