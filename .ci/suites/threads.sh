@@ -14,4 +14,5 @@ if [ $# = 0 ]; then
 fi
 
 cargo build "${options[@]}"
-exec "$target/debug/zkcoord-threads" "$@"
+# The models keep lost locks on purpose, and the core warns of that in every order.
+"$target/debug/zkcoord-threads" "$@" 2>&1 | grep --line-buffered -v '^zkcoord: lock '
