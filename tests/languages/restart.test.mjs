@@ -31,13 +31,13 @@ after(async () => {
   await kit.close()
 })
 
-/** Starts a holder. Returns a function that ends its work and returns its stderr. */
+/** Starts a holder. Returns a function that ends its work, checks its exit code, and returns its stderr. */
 async function hold(program, hosts, path, ...options) {
   const { child, ended } = await startProgram([...program, hosts, path, ...options], 'locked', 1, 'pipe')
   const stderr = text(child.stderr)
-  return async () => {
+  return async (code = 0) => {
     child.stdin.end()
-    assert.deepEqual(await ended, [0, null], await stderr)
+    assert.deepEqual(await ended, [code, null], await stderr)
     return stderr
   }
 }
@@ -74,8 +74,11 @@ test('holders that do not look at their guards during a restart', async (context
     await context.test(`${name} goes on after a restart between two checks`, async () => {
       assert.equal(await finishChecking(), '')
     })
-    await context.test(`${name} warns if its session has expired`, async () => {
-      assert.match(await finishLost(), /^zkcoord: lock \/restart\/lost-\S+: lost while in use.*\n$/)
+    await context.test(`${name} reports that its session has expired`, async () => {
+      // These free the guard without a release, so no call can fail.
+      if (['c', 'cpp', 'rust'].includes(name)) {
+        assert.match(await finishLost(), /^zkcoord: lock \/restart\/lost-\S+: lost while in use.*\n$/)
+      } else assert.match(await finishLost(1), /LockLost.*lost before its release: the session is over/)
     })
   }
 })
