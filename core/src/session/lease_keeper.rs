@@ -473,13 +473,4 @@ impl Session {
     pub(crate) fn expire(&self) {
         self.abandon();
     }
-
-    /// Ends the session for the program, as a close does, and waits until no code needs its nodes.
-    pub(crate) async fn close_when_unused(&self) {
-        let nodes = super::orphans::closed_session::ClosedSession::if_in_use(self);
-        self.set_closed();
-        if let Some(nodes) = nodes {
-            nodes.unused().await;
-        }
-    }
 }

@@ -75,6 +75,18 @@ impl ClosedSession {
     }
 }
 
+#[cfg(threads)]
+impl Session {
+    /// Ends the session for the program, as a close does, and waits until no code needs its nodes.
+    pub(crate) async fn close_when_unused(&self) {
+        let nodes = ClosedSession::if_in_use(self);
+        self.set_closed();
+        if let Some(nodes) = nodes {
+            nodes.unused().await;
+        }
+    }
+}
+
 /// Returns the full paths that `node` may have. If its sequence number is unknown, this searches its directory. `listings`
 /// caches the sorted names, so that each directory is listed only once.
 async fn find<'a>(
