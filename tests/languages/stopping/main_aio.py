@@ -54,7 +54,7 @@ class Program:
                 say("writing")
                 await guard.set_data(f"{PATH}-progress", b"1")
             while not is_cued("finish"):
-                if guard and WHAT == "with" and not guard.is_held:
+                if guard and not guard.is_held:
                     say("told")
                 await asyncio.sleep(POLL)
         except asyncio.CancelledError:

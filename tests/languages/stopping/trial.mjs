@@ -137,7 +137,7 @@ export class Trial {
   get #isTold() {
     if (this.who === 'max_hold' || (this.who === 'cancel' && this.language !== 'node')) return true
     const keepsGuard = this.isJob && !(this.language === 'python' && this.isFromInside && this.calls.includes('close'))
-    return !keepsGuard && (this.hasGuard || this.language === 'asyncio')
+    return !keepsGuard && this.hasGuard
   }
 
   async #judgeRunningCode() {

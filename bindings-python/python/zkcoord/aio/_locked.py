@@ -13,6 +13,7 @@ from zkcoord._arguments.acquire_options import AcquireOptions
 from zkcoord._operations.advice import DecoratorAdvice
 from zkcoord.aio._awaiting import Awaiting
 from zkcoord.aio._work import finished
+from zkcoord.aio.cancel_on_loss import CancelOnLoss
 from zkcoord.aio.guard import Guard
 from zkcoord.errors import ForkedError
 
@@ -43,7 +44,7 @@ class Locked(DecoratorAdvice):
         @functools.wraps(fn)
         async def call(*arguments: object, **keywords: object) -> object:
             guard = await self._acquire(*arguments, **keywords)
-            async with guard._start_function(can_stop=True), guard.cancel_on_loss():
+            async with guard._start_function(can_stop=True), CancelOnLoss(guard._native, has_guard=False):
                 return await finished(fn, fn(*arguments, **keywords))
 
         return call

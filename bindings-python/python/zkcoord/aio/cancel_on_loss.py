@@ -30,8 +30,9 @@ class CancelOnLoss:
        ``CancelledError`` comes from here, and becomes a ``LockLost``.
     """
 
-    def __init__(self, native: _zkcoord.Guard) -> None:
+    def __init__(self, native: _zkcoord.Guard, *, has_guard: bool = True) -> None:
         self._native = native
+        self._has_guard = has_guard
         self._task: asyncio.Task[Any] | None = None
         self._listener: LossListener | None = None
         self._cancelled_before = 0
@@ -81,7 +82,9 @@ class CancelOnLoss:
         # A cancellation by others must stay in effect.
         is_ours = self._cancellations > 0 and self._task.cancelling() <= self._cancelled_before
         is_interrupted = is_ours and kind is not None and issubclass(kind, asyncio.CancelledError)
-        if is_interrupted or (kind is None and self._native.is_lost()):
+        # Code without its guard cannot have returned early at a planned stop, unless it was cancelled.
+        has_finished = not self._has_guard and self._cancellations == 0 and self._native.is_handing_over()
+        if is_interrupted or (kind is None and not has_finished and self._native.is_lost()):
             try:
                 self._native.check()
             except ZkcoordError as lost:
