@@ -90,7 +90,9 @@ def test_a_lost_lock_says_so_and_does_not_release_the_next_holder(start: Start) 
     assert lock.token > lost_token
 
 
-def test_a_release_prints_a_loss_that_nobody_has_seen(start: Start, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_release_prints_a_loss_that_nobody_has_seen(
+    start: Start, capsys: pytest.CaptureFixture[str]
+) -> None:
     lock, rival = (start(member).get_lock(b"l") for member in (b"a", b"b"))
     assert lock.acquire()
     lock._hold().guard.max_hold(0.001)

@@ -16,6 +16,7 @@ async def uninterrupted(step):
         while not task.done():
             with contextlib.suppress(asyncio.CancelledError):
                 await asyncio.wait([task])
+        task.result()  # raises the step's own error, even after a cancellation
 
 
 async def main():

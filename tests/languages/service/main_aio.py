@@ -19,6 +19,7 @@ async def uninterrupted(coroutine):
         while not task.done():
             with suppress(asyncio.CancelledError):
                 await asyncio.wait([task])
+        task.result()
 
 
 async def until_closed(run):

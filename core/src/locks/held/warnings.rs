@@ -45,7 +45,7 @@ impl HeldNode {
             }
             Phase::Lost(Loss::SessionGone) | Phase::Held | Phase::Resigning { .. } if state.blocks > 0 => {
                 "a function is still running after its grace period; other clients wait until it ends, so make it check its \
-                 guard and return, or set max_hold"
+                 guard and return, or set max_hold; if its steps just take longer, raise the grace period"
             }
             _ => return,
         };
