@@ -29,6 +29,34 @@ def test_signals_reach_children_of_the_command(sandbox: Sandbox) -> None:
     await_end(sleeper)
 
 
+def test_a_reload_reaches_only_the_command_and_spares_a_standby(sandbox: Sandbox) -> None:
+    names = ["HUP", "USR1", "USR2", "ALRM", "WINCH"]
+    traps = "".join(f"trap 'echo {name}' {name}; " for name in names)
+    service = ["elect", "/a", "--", "sh", "-c", f'{traps} "$@" & while :; do wait; sleep 0.02; done', "sh"]
+    leader = Running(sandbox, *service, *SIGNAL_PRINTER)
+    worker = int(leader.line())
+    standby = Running(sandbox, *service, "echo", "took over")
+    sandbox.await_children("/a", 2)
+    for name in names:
+        for running in (leader, standby):
+            running.signal(signal.Signals[f"SIG{name}"])
+        assert leader.line() == name
+    os.kill(worker, signal.SIGTERM)
+    assert leader.line() == "SIGTERM", "the first signal that the worker gets"
+    os.kill(worker, signal.SIGKILL)
+    leader.signal(signal.SIGTERM)
+    assert standby.line() == "took over"
+    standby.signal(signal.SIGHUP)
+    assert standby.line() == "HUP"
+
+
+def test_a_reload_signal_that_ends_the_command_reaches_its_children(sandbox: Sandbox) -> None:
+    running = Running(sandbox, "lock", "/lock", "--", "sh", "-c", "sleep 600 & echo; wait")
+    running.line()
+    running.signal(signal.SIGHUP)
+    assert running.finish().code == 129
+
+
 def test_an_ignored_signal_stays_ignored(sandbox: Sandbox) -> None:
     command = words("lock", "/lock", "--", "sh", "-c", "echo; exec sleep 60")
     running = sandbox.reaped(

@@ -147,6 +147,24 @@ def test_the_exit_code_is_that_of_the_command_after_a_hangup(
     assert terminal.process.wait(TIMEOUT) == 3
 
 
+def test_a_hangup_reaches_the_whole_group(sandbox: Sandbox, terminals: list[Terminal]) -> None:
+    # The script survives the signal, and ends only with its child.
+    script = "trap : HUP; sh -c 'echo began; exec sleep 600'; exit 3"
+    terminals.append(terminal := Terminal(sandbox, "lock", "/lock", "--", "sh", "-c", script))
+    terminal.await_text("began")
+    os.dup2(terminal.other, terminal.main)
+    assert terminal.process.wait(TIMEOUT) == 3
+
+
+def test_a_hangup_ends_a_standby(sandbox: Sandbox, client: Client, terminals: list[Terminal]) -> None:
+    with client.mutex("/leader"):
+        terminals.append(terminal := Terminal(sandbox, "elect", "/leader", "--", "true"))
+        sandbox.await_children("/leader", 2)
+        terminal.await_text("leads")
+        os.dup2(terminal.other, terminal.main)
+        assert terminal.process.wait(TIMEOUT) == 129
+
+
 def test_ctrl_c_ends_a_wait(sandbox: Sandbox, client: Client, terminals: list[Terminal]) -> None:
     with client.mutex("/lock"):
         terminal = Terminal(sandbox, "lock", "/lock", "--", "echo", "ran")

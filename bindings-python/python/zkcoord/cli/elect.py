@@ -5,7 +5,7 @@ from __future__ import annotations
 import argparse
 import sys
 
-from zkcoord.cli import command, kinds, options
+from zkcoord.cli import command, interruption, kinds, options
 from zkcoord.cli.console import Console, printable
 from zkcoord.contender import Contender
 from zkcoord.guard import Guard
@@ -17,7 +17,8 @@ command exits on its own, the next host takes over and zkcoord exits with the sa
 it on every host, under a service manager that restarts it.
 
 The environment and signals work as for zkcoord lock. If a signal kills the command, any
-processes it leaves behind get SIGTERM.
+processes it leaves behind get SIGTERM. A standby ignores SIGHUP, SIGUSR1, SIGUSR2 and SIGALRM,
+so a reload may be sent to every host. After --max-hold, the host becomes a standby again.
 """
 _EPILOG = """\
 examples:
@@ -48,6 +49,7 @@ def add_to(commands: options.Commands) -> None:
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     command.check(given)
+    interruption.ignore_reloads()
     with options.connect(given) as client:
         locked = command.LockedCommand(given, out, client, is_service=True)
         election = client.election(given.path, scheme=given.scheme)
@@ -66,5 +68,5 @@ def run(given: argparse.Namespace, out: Console) -> int:
         if not given.quiet and (given.verbose or out.json or out.is_interactive):
             election.on_change(report)
         while True:
-            # Returns if the lock was about to be lost, but has been kept.
+            # Returns if the lock was about to be lost, but has been kept, and after --max-hold.
             election.run(lead)

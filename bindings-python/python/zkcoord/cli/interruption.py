@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import signal
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from types import FrameType
+
+from zkcoord.cli.terminal import Terminal
 
 _NAMES = ("SIGINT", "SIGTERM", "SIGHUP", "SIGQUIT", "SIGUSR1", "SIGUSR2", "SIGALRM", "SIGBREAK")
 # No system has all of them.
 _ENDING = [number for number in signal.Signals if number.name in _NAMES]
+# Signals that need not mean "stop": services use them to reload, or to reopen their logs.
+RELOADS = [number for number in _ENDING if number.name in ("SIGHUP", "SIGUSR1", "SIGUSR2", "SIGALRM")]
 
 
 class Interrupted(BaseException):
@@ -43,3 +47,22 @@ def interruptible() -> Iterator[None]:
     finally:
         for number in handled:
             signal.signal(number, before[number])
+
+
+def ignore_reloads() -> None:
+    """Lets the current :func:`interruptible` block survive :data:`RELOADS`, except the hang-up of its terminal."""
+    interrupt, had_terminal = signal.getsignal(signal.SIGHUP), _has_terminal()
+
+    # A handler and not SIG_IGN, which a command would inherit.
+    def ignore(number: int, frame: FrameType | None) -> None:
+        if number == signal.SIGHUP and had_terminal and not _has_terminal() and callable(interrupt):
+            interrupt(number, frame)
+
+    for number in RELOADS:
+        if signal.getsignal(number) is not signal.SIG_IGN:
+            signal.signal(number, ignore)
+
+
+def _has_terminal() -> bool:
+    with closing(Terminal()) as terminal:
+        return terminal.foreground() is not None

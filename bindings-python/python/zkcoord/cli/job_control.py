@@ -22,6 +22,7 @@ import time
 from contextlib import suppress
 
 from zkcoord.cli import exit_codes, keyboard
+from zkcoord.cli.interruption import RELOADS
 from zkcoord.cli.process_group import JOB_CONTROL_STOPS, ProcessGroup
 from zkcoord.cli.signal_monitor import FROM_PROCESS, SignalMonitor
 from zkcoord.cli.terminal import InputMark, Terminal
@@ -92,6 +93,10 @@ class JobControl:
             self._own_stop = self._reported_stop = None
         self._forwarded.add(number)
         return number
+
+    def is_for_command_alone(self, number: int) -> bool:
+        """Returns whether a signal is a message to the command, whose workers might die of it."""
+        return number in (*RELOADS, signal.SIGWINCH) and not self._terminal.may_have_sent(number)
 
     def stop_with(self, group: ProcessGroup) -> bool:
         """Performs steps 2 and 3 if the command has stopped. Returns ``True`` once it is time to :meth:`resume` it."""

@@ -59,6 +59,12 @@ class ProcessGroup:
         """The exit code of the command, or a negative signal number. ``None`` until :meth:`reap` has seen its end."""
         return self._leader.returncode
 
+    def signal_leader(self, number: int) -> None:
+        """Sends a signal to the command alone, unless :meth:`reap` has seen its end."""
+        if self.code is None:
+            with suppress(ProcessLookupError, PermissionError):
+                os.kill(self.id, number)
+
     def signal(self, number: int) -> None:
         """Sends a signal to all processes of the group that this user may signal."""
         if self.others.group is not None:

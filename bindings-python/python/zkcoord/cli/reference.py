@@ -24,17 +24,22 @@ refused.
 Output is coloured only on a terminal, and never with NO_COLOR.
 """,
     "SIGNALS": """
-SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2 and SIGALRM interrupt a
-wait without leaving a node behind.
+SIGINT, SIGTERM, SIGQUIT, SIGHUP, SIGUSR1, SIGUSR2 and SIGALRM interrupt a
+wait without leaving a node behind. A standby of elect ignores the last four,
+unless its terminal has hung up.
 
 The command runs in its own process group, in the foreground if zkcoord was.
 Beside a pager, or after & in a script, it gets the foreground only when it
 reads or configures the terminal.
 
-- SIGINT, SIGTERM, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2, SIGALRM, SIGWINCH,
-  SIGTSTP and SIGCONT are forwarded to the group. The first four are followed
-  by SIGCONT, so that stopped processes handle them, but not by SIGKILL: a
-  process that ignores them keeps the lock.
+- SIGINT, SIGTERM, SIGQUIT, SIGTSTP and SIGCONT are forwarded to the group, as
+  are a terminal's SIGHUP and SIGWINCH.
+- Otherwise SIGHUP, SIGUSR1, SIGUSR2, SIGALRM and SIGWINCH are forwarded to the
+  command alone, so that a service can reload without losing its workers. If
+  the command ends because of the signal, the group gets it too.
+- SIGINT, SIGTERM, SIGQUIT and SIGHUP are followed by SIGCONT, so that stopped
+  processes handle them, but not by SIGKILL: a process that ignores them keeps
+  the lock.
 - After Ctrl-C, unless the command succeeds, zkcoord releases the lock, passes
   SIGINT to the calling script and dies of it, so that the script ends. A
   SIGINT that is sent to zkcoord alone gives an exit code, usually 130.

@@ -2,7 +2,9 @@
 
 1. The command gets its own process group, so that its child processes can be signalled with it. A watchdog kills
    the group if we are killed.
-2. Signals sent to us are forwarded to the group. We share the terminal with it, and stop and continue together
+2. Signals sent to us are forwarded: to the group if they mean "stop" or come from the terminal, and otherwise to the
+   command alone, because the workers of a service may die of its reload signal. If the command ends because of such
+   a signal, the others get it then. We share the terminal with the group, and stop and continue together
    (``job_control.py``).
 3. While servers answer, the guard's lease stays long. When only the grace and a margin are left of it, the group gets
    SIGTERM. If the servers answer again after that, nothing else happens.
@@ -13,8 +15,7 @@
    finished its work: what it leaves in the background, such as a daemon, continues without the lock.
 7. After ``max_hold``, the group is ended as in 5. Unlike ``guard.max_hold``, that keeps the lock until it is gone.
 8. On Linux, whatever ends or suspends the group also applies to the command's descendants in other groups
-   (``descendants.py``), and step 6 waits for them. Any other signal reaches them only once it has ended the command:
-   a service that reloads on SIGHUP may keep its workers in other groups to shield them.
+   (``descendants.py``), and step 6 waits for them. Any other signal reaches them only once it has ended the command.
 """
 
 from __future__ import annotations
@@ -202,6 +203,7 @@ class _SupervisedCommand:
         self._hold_end = _now() + (max_hold or math.inf)
         self._terminated: float | None = None
         self._got_sigterm = False
+        self._sent_to_command_only: set[int] = set()
         self._sent_to_group_only: set[int] = set()
         self._was_disturbed = False
         self._report_at = math.inf
@@ -218,9 +220,10 @@ class _SupervisedCommand:
         is_signalled = code < 0 or code in map(exit_codes.of_signal, _WAKING)
         if not (is_signalled or self._was_disturbed):
             return code
-        for number in self._sent_to_group_only | self._job.ending_keys(self._group):
+        sent_to_group = self._sent_to_group_only | self._job.ending_keys(self._group)
+        for number in sent_to_group | self._sent_to_command_only:
             if code in (-number, exit_codes.of_signal(number)):
-                self._send_to_others(number)
+                (self._send_to_others if number in sent_to_group else self._send)(number)
         if is_signalled and self._rules.is_service and not self._got_sigterm:
             self._send(signal.SIGTERM)
         if not self._rules.is_quiet:
@@ -261,6 +264,9 @@ class _SupervisedCommand:
         self._was_disturbed |= number not in _HARMLESS
         if number in ENDING or (self._group.code is not None and number not in _HARMLESS):
             send = self._group.signal_all
+        elif self._job.is_for_command_alone(number):
+            send = self._group.signal_leader
+            self._sent_to_command_only.add(number)
         else:
             send = self._group.signal
             self._sent_to_group_only.add(number)

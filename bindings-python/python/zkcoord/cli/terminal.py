@@ -23,6 +23,12 @@ class Terminal:
                 return os.tcgetpgrp(self._file)
         return None
 
+    def may_have_sent(self, number: int) -> bool:
+        """Returns whether a signal may tell of the terminal's new size, or of its hang-up."""
+        if self._file is None:
+            return False
+        return number == signal.SIGWINCH or (number == signal.SIGHUP and self.foreground() is None)
+
     def pass_foreground(self, holder: int, receiver: int) -> bool:
         """Moves the foreground to ``receiver`` if ``holder`` has it. Returns whether ``receiver`` has it now."""
         if self._file is not None and self.foreground() == holder:
