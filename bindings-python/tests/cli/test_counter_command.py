@@ -61,3 +61,10 @@ def test_watch_prints_every_change(sandbox: Sandbox, client: Client) -> None:
         assert json.loads(following.line()) == {"path": "/n", "value": value}
     following.signal(2)
     assert following.finish() == (130, "", "")
+
+
+def test_the_permits_of_a_semaphore_in_use_can_be_changed(sandbox: Sandbox, client: Client) -> None:
+    with client.semaphore("/gpus", permits=4):
+        assert call(sandbox, "counter", "--format", "i32", "/gpus", "set", "3") == (0, "3\n", "")
+        assert call(sandbox, "counter", "--format", "i32", "/gpus", "delete").code == 65
+        client.semaphore("/gpus", permits=3).acquire(timeout=0).release()

@@ -23,6 +23,7 @@ examples:
   zkcoord counter /counters/runs set 0
   zkcoord counter /counters/runs delete       remove its node
   zkcoord counter /counters/runs repair 0     overwrite the node only if it is not a valid counter
+  zkcoord counter --format i32 /gpus set 3    change the permits of a semaphore
   zkcoord counter /counters/jobs watch        print a line for every change
 """
 
@@ -106,6 +107,9 @@ def _checked_kind(client: Client, given: argparse.Namespace) -> str | None:
     # A damaged counter is listed as a value, and so is a binary one whose bytes happen to be printable.
     if given.action == "repair" or given.format:
         accepted.append("value")
+    # A semaphore's number of permits is such a counter.
+    if given.format == "i32" and given.action in ("get", "set"):
+        accepted.append("semaphore")
     found = kinds.expect(kinds.at(client, given.path, given.timeout), "a counter", accepted)
     if found is None:
         return None
