@@ -30,3 +30,11 @@ def test_only_the_named_command_is_loaded(before: list[str]) -> None:
 def test_the_help_before_a_command_lists_all_commands() -> None:
     assert "doctor" in listed("--help", "lock")
     assert "doctor" in listed("--json", "-h", "lock")
+
+
+def test_the_help_begins_with_the_commands() -> None:
+    usage, _description, first, *_ = call(None, "--help").out.split("\n\n")
+    assert (usage, first.split()[:3]) == (
+        "usage: zkcoord [options] COMMAND ...",
+        ["commands:", "COMMAND", "lock"],
+    )

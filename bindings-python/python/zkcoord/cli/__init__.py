@@ -80,7 +80,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def _parser(arguments: Sequence[str]) -> options.Parser:
     """Returns the parser. If the arguments name a command, it has no other, because loading them all is slow."""
     parser = options.parser(_DESCRIPTION, _EPILOG)
-    commands = parser.add_subparsers(title="commands", metavar="COMMAND")
+    commands = parser.add_commands()
     if (name := options.command_name(arguments)) in _STANDALONE:
         import_module(f"zkcoord.cli.{name}").add_to(commands)
     else:

@@ -10,7 +10,7 @@ import time
 from zkcoord.cli import options, program
 from zkcoord.cli.console import Console
 from zkcoord.client import Client
-from zkcoord.errors import Unsupported
+from zkcoord.errors import InvalidArgument, Unsupported
 from zkcoord.guard import Guard
 
 # It names signals that Windows lacks.
@@ -20,6 +20,12 @@ if sys.platform != "win32":
 
 def add_options(parser: options.Parser) -> None:
     """Adds the options about the command and the messages."""
+    parser.add_argument(
+        "--max-hold",
+        metavar="S",
+        type=options.period,
+        help="stop the command after S seconds: SIGTERM, then SIGKILL after --grace; default: no limit",
+    )
     parser.add_argument(
         "--grace",
         metavar="S",
@@ -41,6 +47,8 @@ def check(given: argparse.Namespace) -> None:
     """
     if not given.command or not given.command[0]:
         given.parser.error(f"missing the command to run; usage: {given.parser.usage}")
+    if given.max_hold == 0:
+        raise InvalidArgument("--max-hold 0: must be more than 0")
     if sys.platform == "win32":
         raise Unsupported("running a command needs signals and process groups, which Windows lacks; use WSL")
     if not hasattr(os, "waitid"):
@@ -65,13 +73,15 @@ class LockedCommand:
         self._out = out
         self._supervisor = Supervisor(out, client, given.grace, is_quiet=given.quiet, is_service=is_service)
 
-    def run(self, guard: Guard, max_hold: float | None = None) -> Ended:
-        """Runs the command until its processes are gone, the lock is about to be lost, or ``max_hold`` is over.
+    def run(self, guard: Guard, path: str | None = None) -> Ended:
+        """Runs the command until its processes are gone, the lock is about to be lost, or ``--max-hold`` is over.
+
+        ``path`` is that of the lock, if the arguments name several.
 
         Raises:
             CannotRun: It could not be started.
         """
-        path = self._given.path
+        path = path or self._given.path
         if self._given.verbose or self._out.json:
             text = f"acquired {path}, token {guard.token}"
             self._out.event("acquired", text, token=guard.token, node=guard.node)
@@ -83,7 +93,7 @@ class LockedCommand:
             value = environment.get(name, "")
             if not value.startswith("@") and not (name == "ZKCOORD_SASL" and value.startswith("kerberos")):
                 environment.pop(name, None)
-        ended = self._supervisor.run(guard, self._given.command, environment, max_hold)
+        ended = self._supervisor.run(guard, self._given.command, environment, self._given.max_hold)
         if self._out.json:
             self._out.event("ended", "", code=ended.code)
         return ended

@@ -13,6 +13,7 @@ from zkcoord.cli.progress import Progress
 from zkcoord.client import Client
 from zkcoord.errors import AcquireTimeout, InvalidArgument
 from zkcoord.guard import Guard
+from zkcoord.pool import acquire_any
 
 _DESCRIPTION = """\
 Acquires the lock at PATH, runs a command, releases the lock, and exits with the command's
@@ -22,6 +23,8 @@ The command gets the fencing token in ZKCOORD_TOKEN and the lock's path in ZKCOO
 runs in its own process group, and signals are forwarded to it. If the lock is about to be lost,
 the group gets SIGTERM, and then SIGKILL before anyone else can acquire the lock. On Linux, so
 do descendants in other groups, as under timeout(1), unless they have called setsid.
+
+With --any, it holds whichever of the paths is free first. Callers are served in order.
 """
 _EPILOG = """\
 examples:
@@ -29,6 +32,7 @@ examples:
   zkcoord lock --timeout 60 /locks/report -- sh -c './publish --fence "$ZKCOORD_TOKEN"'
   zkcoord lock --skip-ok /locks/report -- ./make-report                # skip it if the lock is held
   zkcoord lock --permits 3 /limits/downloads -- ./download             # at most three at a time
+  zkcoord lock --any /gpus/0 /gpus/1 -- sh -c './train "$ZKCOORD_LOCK"'
   zkcoord lock --shared /locks/catalogue -- ./look-up                  # other readers may hold it too
   zkcoord lock --max-hold 1h /locks/report -- ./make-report            # stop it if it hangs
 
@@ -50,7 +54,9 @@ def add_to(commands: options.Commands) -> None:
         path="the lock's path, like /locks/report",
         takes_command=True,
     )
-    parser.usage = "zkcoord lock [options] PATH -- CMD..."
+    parser.usage = (
+        "zkcoord lock [options] PATH -- CMD...\n       zkcoord lock --any [options] PATH... -- CMD..."
+    )
     waiting = parser.add_mutually_exclusive_group()
     waiting.add_argument(
         "--timeout",
@@ -67,6 +73,9 @@ def add_to(commands: options.Commands) -> None:
         help="exit silently with 0 if others hold the lock; waits only with --timeout",
     )
     kind = parser.add_mutually_exclusive_group()
+    kind.add_argument(
+        "--any", action="store_true", help="take one of several mutexes, whichever is free first"
+    )
     kind.add_argument("--shared", action="store_true", help="take a read lock, shared with other readers")
     kind.add_argument(
         "--write", action="store_true", help="take a write lock; only needed with Curator's read/write locks"
@@ -84,12 +93,6 @@ def add_to(commands: options.Commands) -> None:
         default=1,
         help="the number of permits to acquire; default: 1",
     )
-    parser.add_argument(
-        "--max-hold",
-        metavar="S",
-        type=options.period,
-        help="stop the command after S seconds: SIGTERM, then SIGKILL after --grace; default: no limit",
-    )
     options.add_scheme(parser)
     command.add_options(parser)
 
@@ -101,41 +104,48 @@ def run(given: argparse.Namespace, out: Console) -> int:
         raise InvalidArgument(f"--scheme {given.scheme}: semaphores support only the scheme curator")
     if given.take > (given.permits or 1):
         raise InvalidArgument(f"--take {given.take}: must be at most {given.permits or 1}, see --permits")
-    if given.max_hold == 0:
-        raise InvalidArgument("--max-hold 0: must be more than 0")
     if given.skip_ok and given.timeout is None:
         given.timeout = 0.0
+    paths: list[str] = given.paths if given.any else [given.path]
     deadline = None if given.timeout is None else time.monotonic() + given.timeout
     with options.connect(given, within=given.timeout) as client:
         locked = command.LockedCommand(given, out, client)
-        _check_kind(given, out, client, command.time_left(client, deadline))
+        for path in paths:
+            _check_kind(given, path, out, client, command.time_left(client, deadline))
         try:
-            guard = _acquire(given, out, client, deadline)
+            if len(paths) > 1:
+                path, guard = _acquire_any(given, out, client, deadline)
+            else:
+                path, guard = given.path, _acquire(given, out, client, deadline)
         except AcquireTimeout as error:
             # An outage remains an error, because it may keep every host from running the command.
             if not given.skip_ok or error.unreachable:
                 raise
             if out.json or given.verbose:
-                out.event("skipped", f"{given.path} is held by others", why="held")
+                out.event(
+                    "skipped", f"{', '.join(paths)} {'are' if paths[1:] else 'is'} held by others", why="held"
+                )
             return exit_codes.OK
         with guard:
-            return locked.run(guard, given.max_hold).code
+            return locked.run(guard, path).code
 
 
-def _check_kind(given: argparse.Namespace, out: Console, client: Client, timeout: float | None) -> None:
+def _check_kind(
+    given: argparse.Namespace, path: str, out: Console, client: Client, timeout: float | None
+) -> None:
     if given.permits:
         # All that remains of an idle semaphore is its number of permits, which looks like a 32-bit counter.
-        found = kinds.expect(kinds.at(client, given.path, timeout), "a semaphore", ("semaphore", "counter"))
+        found = kinds.expect(kinds.at(client, path, timeout), "a semaphore", ("semaphore", "counter"))
         if found and found.kind == "counter" and kinds.counter_format(client, found, timeout) != "i32":
             raise kinds.refusal(found, "a semaphore")
         if found and found.kind == "counter" and found.detail != str(given.permits):
             raise InvalidArgument(
-                f"--permits {given.permits}: {given.path} is a counter, or a semaphore with {found.detail} permits"
+                f"--permits {given.permits}: {path} is a counter, or a semaphore with {found.detail} permits"
             )
         return
-    objects = kinds.expect_lock(client, given.path, "a mutex or read/write lock", timeout)
+    objects = kinds.expect_lock(client, path, "a mutex or read/write lock", timeout)
     if any(each.kind == "once" for each in objects) and not given.quiet:
-        text = f"{given.path} is also a job of zkcoord once, whose runs this lock does not exclude"
+        text = f"{path} is also a job of zkcoord once, whose runs this lock does not exclude"
         out.event("warning", text, message=text)
 
 
@@ -158,5 +168,18 @@ def _acquire(given: argparse.Namespace, out: Console, client: Client, deadline: 
         if guard is None:
             raise AcquireTimeout(f"{given.path} is held by others, and --try does not wait")
         return guard
-    with Progress(given, out, client):
-        return acquire(timeout=None if deadline is None else max(0.0, deadline - time.monotonic()))
+    with Progress(given, [given.path], out, client):
+        return acquire(timeout=_remaining(deadline))
+
+
+def _acquire_any(
+    given: argparse.Namespace, out: Console, client: Client, deadline: float | None
+) -> tuple[str, Guard]:
+    mutexes = [client.mutex(path, scheme=given.scheme) for path in given.paths]
+    with Progress(given, given.paths, out, client):
+        index, guard = acquire_any(mutexes, _remaining(deadline))
+    return given.paths[index], guard
+
+
+def _remaining(deadline: float | None) -> float | None:
+    return None if deadline is None else max(0.0, deadline - time.monotonic())

@@ -39,6 +39,15 @@ class Parser(argparse.ArgumentParser):
         flush_results()
         super().exit(status, message)
 
+    def add_commands(self) -> Commands:
+        """Adds the list of commands, which the help shows before the options."""
+        commands = self.add_subparsers(
+            title="commands", metavar="COMMAND", prog=self.prog, parser_class=Parser
+        )
+        # argparse has no public way to order the sections.
+        self._action_groups.insert(0, self._action_groups.pop())
+        return commands
+
     def arguments(self) -> list[argparse.Action]:
         """Returns the options and the positional arguments that the help shows, without the commands."""
         shown = (action for action in self._actions if action.help != argparse.SUPPRESS)
@@ -61,6 +70,7 @@ Commands: TypeAlias = "argparse._SubParsersAction[Parser]"
 def parser(description: str, epilog: str) -> Parser:
     """Returns the parser of the whole command line, without its commands."""
     made = Parser(prog="zkcoord", description=description, epilog=epilog, parents=[_common()])
+    made.usage = "zkcoord [options] COMMAND ..."
     made.add_argument("--version", action="version", version=f"zkcoord {zkcoord.__version__}")
     return made
 
@@ -234,6 +244,9 @@ def parse(parser: Parser, arguments: Sequence[str]) -> argparse.Namespace:
         parsed, unknown = parser.parse_known_args(words, argparse.Namespace(**_DEFAULTS, command=command))
     if command and len(command) == 1 and getattr(parsed, "data", "") is None:
         parsed.data, command = command[0], None
+    if getattr(parsed, "any", False):
+        parsed.paths = list(dict.fromkeys([parsed.path, *(word for word in unknown if word.startswith("/"))]))
+        unknown = [word for word in unknown if word not in parsed.paths]
     has_secret = parsed.auth or parsed.sasl or parsed.tls_key_password
     if has_secret and isinstance(paths := getattr(parsed, "path", None), list) and len(paths) > 1:
         # The rest of a password would be shown as an invalid path.

@@ -20,15 +20,16 @@ _INTERVAL = 1.0
 
 
 class Progress:
-    """Shows the progress of the wait for a lock, from its own thread, within a ``with`` block."""
+    """Shows the progress of the wait for one of some locks, from its own thread, within a ``with`` block."""
 
-    def __init__(self, given: argparse.Namespace, out: Console, client: Client) -> None:
+    def __init__(self, given: argparse.Namespace, paths: Sequence[str], out: Console, client: Client) -> None:
         self._given = given
+        self._paths = paths
         self._out = out
         self._client = client
         self._since = time.monotonic()
         self._held_since: dict[str, float] = {}
-        self._waiting: set[str] = set()
+        self._waiting: dict[str, set[str]] = {}
         self._shown: object = None
         self._done = threading.Event()
         is_visible = out.is_interactive or given.verbose or out.json
@@ -49,12 +50,13 @@ class Progress:
         while not self._done.wait(pause):
             pause = _INTERVAL
             try:
-                self._update()
+                if lines := [line for path in self._paths if (line := self._look_at(path))]:
+                    self._show(*min(lines))
             except ZkcoordError:
-                self._show(None, [], f"no answer from the servers ({self._client.state})")
+                self._show(None, self._paths[0], [], f"no answer from the servers ({self._client.state})")
 
-    def _update(self) -> None:
-        path = self._given.path
+    def _look_at(self, path: str) -> tuple[int, str, list[tuple[str, float]], str] | None:
+        """Returns the arguments of :meth:`_show` for one lock."""
         if self._given.permits:
             queue = self._client.mutex(f"{path}/locks").inspect(timeout=_INTERVAL)
             # Every lease is held, whatever its place in the list.
@@ -66,34 +68,34 @@ class Progress:
             waiters = [each for each in queue if each.role == "waiter"]
         own = [each for each in queue if each.session_id == self._client.session_id]
         if not own or own[0] not in waiters:
-            return  # not queued yet, or just granted
+            return None  # not queued yet, or just granted
         mine = own[0]
         place = waiters.index(mine) + 1
-        held = [(each.identity, self._held_for(each, mine)) for each in holders]
-        self._waiting = {each.node for each in queue if each not in holders}
+        held = [(each.identity, self._held_for(path, each, mine)) for each in holders]
+        self._waiting[path] = {each.node for each in queue if each not in holders}
         text = f"{_ordinal(place)} in line"
         if held:
             more = f" and {len(held) - 1} more" if len(held) > 1 else ""
             text += f", held by {printable(held[0][0])}{more} for {seconds(held[0][1])}"
-        self._show(place, held, text)
+        return place, path, held, text
 
-    def _held_for(self, holder: Contender, mine: Contender) -> float:
+    def _held_for(self, path: str, holder: Contender, mine: Contender) -> float:
         """Returns for how many seconds the lock has been held.
 
         That is the time since the holder was first seen to hold it. A holder that was never seen waiting may have held
         the lock since it queued.
         """
         now = time.monotonic()
-        if holder.node in self._waiting:
+        if holder.node in self._waiting.get(path, ()):
             self._held_since.setdefault(holder.node, now)
         # The time before we queued is measured by the server's clock alone, the time since then by ours alone.
         before_us: timedelta = mine.waiting_since - holder.waiting_since
         return now - self._held_since.get(holder.node, self._since - before_us.total_seconds())
 
-    def _show(self, place: int | None, held: Sequence[tuple[str, float]], text: str) -> None:
+    def _show(self, place: int | None, path: str, held: Sequence[tuple[str, float]], text: str) -> None:
         if self._done.is_set():
             return
-        line = f"{self._given.path}: {text}"
+        line = f"{path}: {text}"
         if self._out.is_interactive:
             self._out.status(f"zkcoord: {line}")
             return

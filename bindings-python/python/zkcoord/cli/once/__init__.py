@@ -40,6 +40,7 @@ examples:
   zkcoord once --schedule '0 2 1 * *' --tz Europe/Berlin /jobs/invoices -- ./send-invoices
   zkcoord once --key 2026-add-invoices /jobs/migrations -- ./migrate
   zkcoord once --every 1h --skip-ok /jobs/cleanup -- ./clean-up        # succeeds on all hosts
+  zkcoord once --every 1d --max-hold 2h /jobs/report -- ./make-report  # stop it if it hangs
   zkcoord once --status /jobs/report                                   # fails if the job is overdue
   zkcoord once --pause /jobs/report                                    # until --resume
   zkcoord once --trigger /jobs/report                                  # one more run

@@ -1,0 +1,77 @@
+"""Acquires whichever of several mutexes is free first, as ``zkcoord lock --any`` does.
+
+1. Try the mutexes one after the other. Queueing for all would hold every free one for a moment, and so make the tries
+   of other callers fail. A try overtakes nobody, because it fails if there is a waiter.
+2. If none is free, queue for all of them. Each queue is in order of arrival, so the pool is too.
+3. Keep the first grant. Leave the other queues, and release any other grant.
+"""
+
+from __future__ import annotations
+
+import selectors
+import time
+from collections.abc import Sequence
+from contextlib import ExitStack
+from datetime import timedelta
+
+from zkcoord import _arguments, _zkcoord
+from zkcoord._arguments.acquire_options import checked
+from zkcoord._runtime.owner import current_greenlet
+from zkcoord.errors import AcquireTimeout, ConnectionLost, InvalidArgument
+from zkcoord.guard import Guard
+from zkcoord.mutex import Mutex
+
+__all__ = ["acquire_any"]
+
+# The seconds between two checks for signals, which do not end a wait if another thread receives them.
+_SLICE = 0.05
+
+
+def acquire_any(mutexes: Sequence[Mutex], timeout: float | timedelta | None = None) -> tuple[int, Guard]:
+    """Waits for the first of the mutexes that is free. Returns its index, and a guard that must be released.
+
+    ``timeout`` and the errors are those of :meth:`zkcoord.Mutex.acquire`.
+
+    Example::
+
+        gpu, guard = acquire_any([client.mutex("/gpus/0"), client.mutex("/gpus/1")], timeout=60)
+        with guard:
+            train(gpu)
+    """
+    if not mutexes:
+        raise InvalidArgument("mutexes: must not be empty")
+    limit, started = _arguments.timeout(timeout), time.monotonic()
+
+    def time_left() -> float | None:
+        return None if limit is None else max(0.0, started + limit - time.monotonic())
+
+    try:
+        for index, mutex in enumerate(mutexes):
+            if (guard := mutex.try_acquire(time_left())) is not None:
+                return index, guard
+    except (AcquireTimeout, ConnectionLost):
+        # A caller that may still wait outlasts an outage.
+        if time_left() == 0:
+            raise
+    if time_left() == 0:
+        raise AcquireTimeout(f"others hold all of {', '.join(mutex._name for mutex in mutexes)}")
+    return _first_granted(mutexes, time_left())
+
+
+def _first_granted(mutexes: Sequence[Mutex], timeout: float | None) -> tuple[int, Guard]:
+    """Performs steps 2 and 3, with native operations, because a blocking acquire cannot be cancelled."""
+    waits = [
+        mutex._native.acquire(timeout, checked(None, None, None), current_greenlet()) for mutex in mutexes
+    ]
+    completions = _zkcoord.CompletionQueue()
+    with selectors.DefaultSelector() as selector, ExitStack() as started:
+        for index, wait in enumerate(waits):
+            started.callback(wait.abandon)
+            wait.start(completions, index)
+        selector.register(completions.fileno(), selectors.EVENT_READ)
+        while not (done := completions.drain(1)):
+            selector.select(_SLICE)
+        index = done[0]
+        guard = Guard(waits[index].result(), mutexes[index]._client)
+    guard._is_bare = True
+    return index, guard
