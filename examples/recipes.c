@@ -73,8 +73,9 @@ static void counters(void) {
 
     zkcoord_counter_options *options = zkcoord_counter_options_new();
     zkcoord_counter *stock;
-    check(zkcoord_counter_options_set_default(options, 10, &err));
+    check(zkcoord_counter_options_set_min(options, 0, &err));
     check(zkcoord_counter_new_with_options(client, "/examples/stock", options, &stock, &err));
+    check(zkcoord_counter_set(stock, 10, TIMEOUT, &err));
     check(zkcoord_counter_add(stock, -1, TIMEOUT, &left, &err));
     zkcoord_counter_free(stock);
     zkcoord_counter_options_free(options);

@@ -23,7 +23,9 @@ int main() try {
     }
 
     // Counters
-    auto left = client.counter("/examples/stock", zkcoord::CounterOptions().default_value(10)).decrement();
+    auto stock = client.counter("/examples/stock", zkcoord::CounterOptions().min(0));
+    stock.set(10);
+    auto left = stock.decrement();
     auto id = client.counter("/examples/request-ids").block(1000).next();
     auto failed = client.window_counter("/examples/failures", 1min).add(1);
     std::cout << left << " left, request " << id << ", " << failed << " failed\n";

@@ -16,7 +16,9 @@ await client.semaphore('/examples/gpus', { permits: 4 }).run(work, { permits: 2,
 await client.multiMutex(['/examples/accounts/12', '/examples/accounts/7']).run(work, { timeout })
 
 // Counters return a bigint, and also accept a number that is a safe integer.
-const left = await client.counter('/examples/stock', { default: 10 }).decrement()
+const stock = client.counter('/examples/stock', { min: 0 })
+await stock.set(10)
+const left = await stock.decrement()
 const id = await client.counter('/examples/request-ids').block(1000).take()
 const failed = await client.windowCounter('/examples/failures', { window: 60_000 }).add()
 console.log(`${left} left, request ${id}, ${failed} failed`)

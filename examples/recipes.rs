@@ -23,7 +23,9 @@ fn locks(client: &Client) -> Result<()> {
 }
 
 fn counters(client: &Client) -> Result<()> {
-    let left = client.counter("/examples/stock").default(10).decrement().wait()?;
+    let stock = client.counter("/examples/stock").min(0);
+    stock.set(10).wait()?;
+    let left = stock.decrement().wait()?;
     let id = client.counter("/examples/request-ids").block(1000).next().wait()?;
     let failed = client.window_counter("/examples/failures", MINUTE, 60).add(1).wait()?;
     println!("{left} left, request {id}, {failed} failed");

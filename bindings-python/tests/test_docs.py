@@ -32,7 +32,8 @@ SERVED_JOB = blocks("once")[0]
 PAGES = [
     page.stem
     for page in sorted((ROOT / "docs").glob("*.md"))
-    if page.stem not in ("frameworks", "migration", "shutdown", "tls-and-acls", "transactions", "tutorial")
+    if page.stem
+    not in ("everyday", "frameworks", "migration", "shutdown", "tls-and-acls", "transactions", "tutorial")
     and not page.stem.endswith(".zh-CN")
 ]
 SNIPPETS = [
@@ -70,6 +71,11 @@ def test_the_program_with_a_memory_server_runs(sandbox: Sandbox) -> None:
     running = _run(sandbox, program)
     assert running.communicate(timeout=3 * TIMEOUT) == ("", "")
     assert running.returncode == 0
+
+
+def test_the_everyday_recipes_are_those_of_the_examples() -> None:
+    programs = "".join(file.read_text() for file in ROOT.glob("examples/everyday/*.py"))
+    assert [block for block in blocks("everyday") if noted(block) not in programs] == []
 
 
 def test_the_quoted_upsert_refuses_a_late_write(sandbox: Sandbox) -> None:
