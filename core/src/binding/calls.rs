@@ -5,6 +5,8 @@ use std::sync::Arc;
 use crate::client::{Client, closing};
 use crate::counters::striped_counter::Adders;
 use crate::election::Election;
+use crate::error::{Error, ErrorCode};
+use crate::locks::acquire::limit_hold;
 use crate::locks::{Guard, current_owners};
 use crate::op::{AcquireOptions, Op, Outcome};
 use crate::runtime::Subscription;
@@ -39,6 +41,17 @@ impl<T: Send + 'static> Op<T> {
     /// operation or pass it a callback. Event loops use it to avoid a detour through the runtime's thread.
     pub fn known_outcome(&mut self) -> Option<Outcome<T>> {
         self.outcome_now()
+    }
+}
+
+#[doc(hidden)]
+impl Op<Option<Guard>> {
+    /// Makes a try fail with `TIMEOUT` if the lock is taken, for a language in which an empty result would pass for success.
+    pub fn or_timeout(self) -> Op<Guard> {
+        self.and_then(|guard, options| {
+            let guard = guard.ok_or_else(|| Error::new(ErrorCode::Timeout, "the lock is not free"))?;
+            limit_hold(&guard, &options).map(|()| guard)
+        })
     }
 }
 

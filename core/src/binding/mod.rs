@@ -8,8 +8,9 @@
 //! A *block* is the code under one guard, such as the body of a `with` statement. An *owner id* identifies a block, a task or a
 //! thread. Take ids from `unique_owner` and `thread_owner`, or count them below 2^63. Never reuse one.
 //!
-//! 1. **Acquire.** Pass the id of the calling task or thread to `owned_by` for a reentrant or read/write lock, and to `asked_by`
-//!    for other mutexes. If the caller gives up, drop or cancel the `Op`, and release any guard that you have taken from it.
+//! 1. **Acquire.** Pass the id of the calling task or thread to `owned_by` for a reentrant mutex, and to `asked_by` for other locks.
+//!    Give a read/write lock an owner only where the program asks for one, as by a block of that lock.
+//!    If the caller gives up, drop or cancel the `Op`, and release any guard that you have taken from it.
 //!    Re-entering a plain mutex with `asked_by` waits for itself, unless it was lost in a lapse: a bare guard then yields, and a
 //!    block gives `WOULD_DEADLOCK` (`locks/held/retention.rs`).
 //! 2. **Start.** If the program had the guard before the block, `check` it first. Make a new id for the block, and call

@@ -44,7 +44,7 @@ impl Client {
     /// # Examples
     /// ```no_run
     /// # fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// let mutex = client.reentrant_mutex("/locks/report");
+    /// let mutex = client.reentrant_mutex("/locks/report").owned_by(zkcoord::thread_owner());
     /// let outer = mutex.acquire().wait()?;
     /// let inner = mutex.acquire().wait()?; // at once: this thread already holds the lock
     /// # Ok(()) }

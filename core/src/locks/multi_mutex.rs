@@ -33,14 +33,14 @@ use crate::util::debug::debug_fields;
 
 /// Several mutexes acquired as one. Made by [`Client::multi_mutex`](crate::Client::multi_mutex), without any request.
 ///
-/// Its guard holds all of them, and is lost when one of them is. The guard's token is that of the first path;
-/// [`Guard::tokens`] has all of them. On each path it excludes every [`Mutex`](crate::Mutex) at that path.
+/// Its guard holds all of them, and is lost when one of them is. Fence each resource with [the token of its own
+/// path](Guard::token_of). On each path it excludes every [`Mutex`](crate::Mutex) at that path.
 ///
 /// # Examples
 /// ```no_run
 /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
 /// let both = client.multi_mutex(["/accounts/7", "/accounts/12"]).acquire().await?;
-/// println!("moving money with token {}", both.token());
+/// println!("moving money with the tokens {} and {}", both.token_of("/accounts/7")?, both.token_of("/accounts/12")?);
 /// both.release().await?;
 /// # Ok(()) }
 /// ```
@@ -48,7 +48,7 @@ use crate::util::debug::debug_fields;
 pub struct MultiMutex {
     context: SharedContext,
     paths: Result<Vec<ZnodePath>>,
-    scheme: Scheme,
+    scheme: Option<Scheme>,
     labels: Labels,
     requester: Requester,
     meters: Arc<Meters>,
@@ -68,9 +68,9 @@ impl MultiMutex {
         MultiMutex {
             context,
             paths,
-            scheme: Scheme::Curator,
+            scheme: None,
             labels: Labels::default(),
-            requester: Requester::Unknown,
+            requester: Requester::default(),
             meters,
         }
     }
@@ -87,7 +87,7 @@ impl MultiMutex {
     /// ```
     #[must_use]
     pub fn scheme(mut self, scheme: Scheme) -> MultiMutex {
-        self.scheme = scheme;
+        self.scheme = Some(scheme);
         self
     }
 
@@ -131,7 +131,7 @@ impl MultiMutex {
     /// ```
     #[must_use]
     pub fn asked_by(mut self, owner: u64) -> MultiMutex {
-        self.requester = Requester::Asking(owner);
+        self.requester.asker = Some(owner);
         self
     }
 
@@ -148,7 +148,7 @@ impl MultiMutex {
     /// ```
     #[must_use]
     pub fn owned_by(mut self, owner: u64) -> MultiMutex {
-        self.requester = Requester::Owning(owner);
+        self.requester.owner = Some(owner);
         self
     }
 
@@ -244,7 +244,7 @@ impl MultiMutex {
     /// Fails early if the paths exceed `max_ephemeral_bytes`, so that an attempt that cannot succeed does not block others
     /// meanwhile.
     fn check_size(&self, context: &Context, paths: &[ZnodePath]) -> Result<()> {
-        let name = node_name::prefix(Uuid::nil(), self.scheme, node_name::Kind::Mutex);
+        let name = node_name::prefix(Uuid::nil(), self.scheme.unwrap_or_default(), node_name::Kind::Mutex);
         let bytes: usize = paths.iter().map(|path| sequential_bytes(context.options(), path, &name)).sum();
         let (count, max) = (paths.len(), context.options().max_ephemeral_bytes);
         if bytes > max {
@@ -286,7 +286,7 @@ impl MultiMutex {
 struct MultiLockAttempt {
     context: Arc<Context>,
     paths: Vec<ZnodePath>,
-    scheme: Scheme,
+    scheme: Option<Scheme>,
     identity: Arc<str>,
     requester: Requester,
     retry: Retry,

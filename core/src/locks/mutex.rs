@@ -51,7 +51,7 @@ use crate::util::debug::debug_fields;
 pub struct Mutex {
     context: SharedContext,
     path: Result<ZnodePath>,
-    scheme: Scheme,
+    scheme: Option<Scheme>,
     labels: Labels,
     role: Role,
     requester: Requester,
@@ -74,7 +74,7 @@ impl Mutex {
             Role::Election => Kind::Election,
         };
         let instruments = context.instruments(kind);
-        Mutex::counted_in(instruments, context, path, role)
+        Mutex { scheme: None, ..Mutex::counted_in(instruments, context, path, role) }
     }
 
     /// Creates a mutex that records its metrics in `instruments`, so that a recipe built on a mutex reports them as its own.
@@ -87,10 +87,10 @@ impl Mutex {
         Mutex {
             context,
             path,
-            scheme: Scheme::Curator,
+            scheme: Some(Scheme::Curator),
             labels: Labels::default(),
             role,
-            requester: Requester::Unknown,
+            requester: Requester::default(),
             handoff: defaults::HANDOFF,
             linger: defaults::LINGER,
             local_queue: OnceLock::new(),
@@ -98,8 +98,10 @@ impl Mutex {
         }
     }
 
-    /// Sets the naming scheme of the nodes that it creates. All clients of the path must be able to read the names. Default
-    /// [`Scheme::Curator`].
+    /// Sets the naming scheme of the nodes that it creates. All clients of the path must be able to read the names.
+    ///
+    /// By default the names are those of [`Scheme::Curator`], which kazoo does not see. So unless a scheme is set, an acquire that
+    /// meets a node of kazoo fails with `INVALID_ARGUMENT`.
     ///
     /// # Examples
     /// ```no_run
@@ -112,7 +114,7 @@ impl Mutex {
     /// ```
     #[must_use]
     pub fn scheme(mut self, scheme: Scheme) -> Mutex {
-        self.scheme = scheme;
+        self.scheme = Some(scheme);
         self.local_queue = OnceLock::new();
         self
     }
@@ -161,7 +163,8 @@ impl Mutex {
     /// [`ReentrantMutex`](crate::ReentrantMutex) or with [`owned_by`](Mutex::owned_by).
     ///
     /// The guard is not bound to the owner: another thread may release it, and the owner may wait for that. Use this whenever you
-    /// know the calling thread or task.
+    /// know the calling thread or task. On the read side of a [`RwLock`](crate::RwLock), it also joins a read lock that the same
+    /// thread or task has asked for, instead of queueing behind a writer that waits for that lock.
     ///
     /// # Examples
     /// ```no_run
@@ -175,7 +178,7 @@ impl Mutex {
     /// ```
     #[must_use]
     pub fn asked_by(mut self, owner: u64) -> Mutex {
-        self.requester = Requester::Asking(owner);
+        self.requester.asker = Some(owner);
         self
     }
 
@@ -196,7 +199,7 @@ impl Mutex {
     /// ```
     #[must_use]
     pub fn owned_by(mut self, owner: u64) -> Mutex {
-        self.requester = Requester::Owning(owner);
+        self.requester.owner = Some(owner);
         self
     }
 
@@ -311,7 +314,7 @@ impl Mutex {
     ///
     /// # Errors
     /// `TIMEOUT` if the operation's timeout passes first, also while no server can be reached. `WOULD_DEADLOCK` if the owner is
-    /// known and would wait for itself. `NOT_AUTHORIZED`, `QUOTA`, `SEQUENCE_EXHAUSTED`; `CLOSED`, `FORKED`.
+    /// known and would wait for itself. `INVALID_ARGUMENT` if it meets kazoo, and no [`scheme`](Mutex::scheme) is set. `NOT_AUTHORIZED`, `QUOTA`, `SEQUENCE_EXHAUSTED`; `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
     /// Dropping the operation leaves the queue, and releases the lock if it was granted at that moment.
@@ -463,5 +466,10 @@ impl Mutex {
 
     fn parts(&self) -> Result<(Arc<Context>, ZnodePath)> {
         Ok((self.context.get()?.clone(), self.path.clone()?))
+    }
+
+    /// Returns whether an [owner](Mutex::owned_by) is set.
+    pub(crate) fn has_owner(&self) -> bool {
+        self.requester.owner.is_some()
     }
 }

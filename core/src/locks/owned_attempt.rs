@@ -9,6 +9,8 @@
 //! 5. If it has lost the lock in a lapse, a mutex with a bare guard yields. Any other node stays for its code, and the attempt fails
 //!    (`held/retention.rs`).
 //! 6. Otherwise it queues like any other contender (`queue/`), and the new hold is recorded.
+//!
+//! Before all that, a read lock joins one that the same thread or task has asked for, whoever owns it (`owner/`).
 
 use std::sync::Arc;
 
@@ -29,6 +31,9 @@ use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, Retry};
 use crate::path::ZnodePath;
 
+const HELD_BY_CALLER: &str = "the calling thread or task has acquired it itself, and is not its owner: release that guard \
+                              first, or acquire both for one owner";
+
 /// One attempt to acquire a lock for an owner, or for an unknown caller.
 pub(crate) struct OwnedLockAttempt {
     context: Arc<Context>,
@@ -38,7 +43,7 @@ pub(crate) struct OwnedLockAttempt {
     retry: Retry,
     /// Set for a mutex with `handoff` or `linger`. The attempt then gives up if the local queue holds the lock or waits for it.
     handoff: Option<HandoffOptions>,
-    scheme: Scheme,
+    scheme: Option<Scheme>,
     attempt: LockAttempt,
     /// Boxed, because a downgrade is rare.
     downgrade: Option<Box<Downgrade>>,
@@ -49,7 +54,7 @@ impl OwnedLockAttempt {
     pub(crate) fn new(
         context: Arc<Context>,
         path: ZnodePath,
-        scheme: Scheme,
+        scheme: Option<Scheme>,
         role: Role,
         requester: Requester,
         retry: Retry,
@@ -107,7 +112,42 @@ impl OwnedLockAttempt {
         self.turn.is_some()
     }
 
-    /// Runs steps 1 to 6 for an owner that will keep the guard itself (`Requester::Owning`).
+    /// Returns the holds of the thread or task that asks for a side of a read/write lock, unless it is the owner.
+    fn holds_of_asker(&self) -> Option<Arc<Entry>> {
+        let asker = self.requester.mere_asker().filter(|_| self.role.is_side())?;
+        self.context.shared::<Owners>().find(&self.path, asker)
+    }
+
+    /// Returns another guard of the read lock that the asking thread or task has acquired, if it is still held.
+    async fn join_own_read(&self, entry: &Entry) -> Result<Option<Guard>> {
+        entry.lapse_ended().await;
+        let Route::Join(hold) = entry.route(&self.path, Role::Read)? else { return Ok(None) };
+        hold.held_node().warn_if_abandoned();
+        if let Some(owner) = self.requester.owner {
+            let entry = self.context.shared::<Owners>().entry(&self.path, owner);
+            entry.record(Role::Read, true, std::slice::from_ref(&hold));
+        }
+        Ok(Some(Guard::new(self.context.clone(), hold)))
+    }
+
+    /// Records a new guard for the thread or task that has asked for it.
+    fn record_for_asker(&self, guard: &Guard) {
+        match self.requester.mere_asker() {
+            Some(asker) if self.role.is_side() => {
+                self.context.shared::<Owners>().entry(&self.path, asker).record(
+                    self.role,
+                    false,
+                    guard.holds(),
+                );
+            }
+            _ if self.requester.owner.is_none() && matches!(self.role, Role::Mutex | Role::Election) => {
+                owner::record_mutex(&self.context, &self.path, self.requester, guard.holds());
+            }
+            _ => {}
+        }
+    }
+
+    /// Runs steps 1 to 6 for an owner that will keep the guard itself.
     async fn acquire_for(&mut self, owner: u64) -> Result<Option<Guard>> {
         let entry = self.context.shared::<Owners>().entry(&self.path, owner);
         if self.role.is_reentrant() {
@@ -135,7 +175,7 @@ impl OwnedLockAttempt {
             }
         };
         if let Some(guard) = &guard {
-            entry.record(self.role, guard.holds());
+            entry.record(self.role, true, guard.holds());
         }
         Ok(guard)
     }
@@ -153,24 +193,24 @@ impl Attempt for OwnedLockAttempt {
         if matches!(self.role, Role::Mutex | Role::Election) && !self.retry.is_never() {
             owner::give_up_abandoned(&self.context, &self.path, self.requester)?;
         }
-        if self.role == Role::Mutex || matches!(self.requester, Requester::Asking(_)) {
-            owner::check(&self.context, &self.path, self.role, self.requester)?;
-        }
+        owner::check(&self.context, &self.path, self.role, self.requester)?;
         if let Some(guard) = self.take_idle() {
             return Ok(Some(guard));
         }
         if self.is_behind_local_queue() {
             return Ok(None);
         }
-        match self.requester {
-            // Box this rare path to keep the future small, because thousands of attempts may wait.
-            Requester::Owning(owner) => Box::pin(self.acquire_for(owner)).await,
-            Requester::Asking(_) | Requester::Unknown => Ok(self.attempt.acquire().await?.inspect(|guard| {
-                if matches!(self.role, Role::Mutex | Role::Election) {
-                    owner::record_mutex(&self.context, &self.path, self.requester, guard.holds());
-                }
-            })),
-        }
+        // Box the rare paths to keep the future small, because thousands of attempts may wait.
+        let joined = match self.holds_of_asker().filter(|_| self.role == Role::Read) {
+            Some(entry) => Box::pin(self.join_own_read(&entry)).await?,
+            None => None,
+        };
+        let guard = match (joined, self.requester.owner) {
+            (Some(guard), _) => Some(guard),
+            (None, Some(owner)) => Box::pin(self.acquire_for(owner)).await?,
+            (None, None) => self.attempt.acquire().await?,
+        };
+        Ok(guard.inspect(|guard| self.record_for_asker(guard)))
     }
 
     async fn leave(&mut self) {
@@ -187,13 +227,19 @@ impl Attempt for OwnedLockAttempt {
 
     fn wait_reason(&self) -> WaitReason {
         let waits_for_turn = self.turn.is_none() && self.role.is_reentrant();
-        if waits_for_turn && matches!(self.requester, Requester::Owning(_)) {
+        if waits_for_turn && self.requester.owner.is_some() {
             return WaitReason::contended("another attempt of the same owner has not ended");
         }
         if self.is_behind_local_queue() {
             return WaitReason::contended(HELD_IN_PROCESS);
         }
-        self.attempt.wait_reason()
+        let reason = self.attempt.wait_reason();
+        match self.holds_of_asker() {
+            Some(entry) if entry.blocks(self.role) && !reason.is_unreachable() => {
+                reason.map_text(|reason| format!("{reason}; {HELD_BY_CALLER}"))
+            }
+            _ => reason,
+        }
     }
 
     fn first_position(&self) -> usize {

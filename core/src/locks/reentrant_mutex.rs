@@ -1,24 +1,19 @@
 //! The public mutex that its owner may acquire several times. The steps are in `owned_attempt.rs`.
 
-use crate::error::Result;
+use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Guard;
 use crate::locks::mutex::Mutex;
 use crate::locks::queue::inspect::Queue;
 use crate::locks::queue::node_name::Scheme;
-use crate::locks::scope::thread_owner;
 use crate::op::Op;
 use crate::stats::WaitStats;
 
 /// A mutual exclusion lock that its owner may acquire several times. Made by
 /// [`Client::reentrant_mutex`](crate::Client::reentrant_mutex), without any request.
 ///
-/// The owner is the thread that calls [`acquire`](ReentrantMutex::acquire), or the one that
-/// [`owned_by`](ReentrantMutex::owned_by) names. While it holds the lock, it acquires it again at once, without any request,
-/// through any handle of the same client: the guards share one node and one token. The lock is released when the last of them is
-/// released or dropped.
-///
-/// **In async code name the owner**, with [`owned_by`](ReentrantMutex::owned_by), or pass the guard along. Otherwise all tasks
-/// that one thread runs are one owner, and hold the lock at the same time.
+/// [`owned_by`](ReentrantMutex::owned_by) must name the owner. There is no default, because the tasks of one thread would hold the
+/// lock together. While the owner holds the lock, it acquires it again at once, without any request, through any handle of the same
+/// client: the guards share one node and one token. The lock is released when the last of them is released or dropped.
 ///
 /// A lost lock does not count as held: its guards stay lost, and the next acquire queues again. If the same owner holds the path
 /// through a plain [`Mutex`], an acquire fails with `WOULD_DEADLOCK` if that mutex knew its [owner](Mutex::owned_by), and
@@ -27,7 +22,7 @@ use crate::stats::WaitStats;
 /// # Examples
 /// ```no_run
 /// # fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-/// let lock = client.reentrant_mutex("/locks/report");
+/// let lock = client.reentrant_mutex("/locks/report").owned_by(zkcoord::thread_owner());
 /// let outer = lock.acquire().wait()?;
 /// let inner = lock.acquire().wait()?;
 /// assert_eq!(inner.token(), outer.token());
@@ -36,12 +31,11 @@ use crate::stats::WaitStats;
 #[derive(Clone, Debug)]
 pub struct ReentrantMutex {
     mutex: Mutex,
-    owner: Option<u64>,
 }
 
 impl ReentrantMutex {
     pub(crate) fn new(mutex: Mutex) -> ReentrantMutex {
-        ReentrantMutex { mutex, owner: None }
+        ReentrantMutex { mutex }
     }
 
     /// Sets the naming scheme of the nodes that it creates. All clients of the path must be able to read the names. Default
@@ -51,7 +45,7 @@ impl ReentrantMutex {
     /// ```no_run
     /// # use zkcoord::Scheme;
     /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// let guard = client.reentrant_mutex("/locks/report").scheme(Scheme::Kazoo).acquire().wait()?;
+    /// let guard = client.reentrant_mutex("/locks/report").scheme(Scheme::Kazoo).owned_by(7).acquire().await?;
     /// # Ok(()) }
     /// ```
     #[must_use]
@@ -103,7 +97,7 @@ impl ReentrantMutex {
     /// ```
     #[must_use]
     pub fn owned_by(mut self, owner: u64) -> ReentrantMutex {
-        self.owner = Some(owner);
+        self.mutex = self.mutex.owned_by(owner);
         self
     }
 
@@ -122,11 +116,11 @@ impl ReentrantMutex {
         self.mutex.path()
     }
 
-    /// Waits until the lock is acquired, for the owner if one is set, or else for the thread that calls this function. Returns at
-    /// once if the owner holds the lock already.
+    /// Waits until the lock is acquired for the [owner](ReentrantMutex::owned_by). Returns at once if that holds the lock already.
     ///
     /// # Errors
-    /// `WOULD_DEADLOCK` if the owner holds the path through another kind of lock; otherwise as for [`Mutex::acquire`].
+    /// `INVALID_ARGUMENT` without an owner. `WOULD_DEADLOCK` if the owner holds the path through another kind of lock. Otherwise as
+    /// for [`Mutex::acquire`].
     ///
     /// # Cancel safety
     /// As for [`Mutex::acquire`].
@@ -145,7 +139,7 @@ impl ReentrantMutex {
     /// }
     /// ```
     pub fn acquire(&self) -> Op<Guard> {
-        self.owned().acquire()
+        Op::attempt(|| Ok(self.owned()?.acquire()))
     }
 
     /// Acquires the lock if it is free or the owner holds it. Returns `None` otherwise.
@@ -167,7 +161,7 @@ impl ReentrantMutex {
     /// # Ok(()) }
     /// ```
     pub fn try_acquire(&self) -> Op<Option<Guard>> {
-        self.owned().try_acquire()
+        Op::attempt(|| Ok(self.owned()?.try_acquire()))
     }
 
     /// Lists the holder and the waiters of the lock. See [`Mutex::inspect`].
@@ -195,7 +189,7 @@ impl ReentrantMutex {
     /// # Examples
     /// ```no_run
     /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// let lock = client.reentrant_mutex("/locks/report");
+    /// let lock = client.reentrant_mutex("/locks/report").owned_by(7);
     /// drop(lock.acquire().wait()?);
     /// println!("held for {:?} on average", lock.stats().holds.mean);
     /// # Ok(()) }
@@ -204,7 +198,13 @@ impl ReentrantMutex {
         self.mutex.stats()
     }
 
-    fn owned(&self) -> Mutex {
-        self.mutex.clone().owned_by(self.owner.unwrap_or_else(thread_owner))
+    fn owned(&self) -> Result<&Mutex> {
+        self.path()?;
+        let message = "a reentrant mutex needs an owner: call owned_by() with a number for the task, or with thread_owner() in \
+                       code that only blocks";
+        self.mutex
+            .has_owner()
+            .then_some(&self.mutex)
+            .ok_or_else(|| Error::new(ErrorCode::InvalidArgument, message))
     }
 }

@@ -192,6 +192,20 @@ impl<T: Send + 'static> Op<T> {
         self
     }
 
+    /// Returns an operation that runs this one within its own timeout, and passes the value and its options to `then`.
+    pub(crate) fn and_then<U: Send + 'static>(
+        self,
+        then: impl FnOnce(T, CallOptions) -> Result<U> + Send + 'static,
+    ) -> Op<U> {
+        Op::attempt(|| {
+            let op = self.checked()?;
+            let runtime = op.runtime.clone().ok_or_else(reused_error)?;
+            Ok(Op::with_options(&runtime, |deadline, options| async move {
+                then(op.until(deadline).await?, options)
+            }))
+        })
+    }
+
     /// Starts the operation, unless that has been done.
     fn start(&mut self, site: PollSite) {
         self.stage = match std::mem::replace(&mut self.stage, Stage::Done) {

@@ -63,7 +63,7 @@ fn a_guard_of_any_kind_counts_as_one_lock_and_one_loss() {
     let client = sandbox.client_through(&proxy);
     let _guards = [
         client.mutex("/m").name("a").acquire(),
-        client.reentrant_mutex("/r").name("a").acquire(),
+        client.reentrant_mutex("/r").owned_by(zkcoord::thread_owner()).name("a").acquire(),
         client.rw_lock("/read").name("a").read().acquire(),
         client.rw_lock("/write").name("a").write().acquire(),
         client.semaphore("/s", 3).name("a").acquire(2),

@@ -13,6 +13,9 @@ fn all_locks_are_acquired_and_released() {
     assert_eq!(locks.paths().unwrap(), ["/a", "/b", "/c"]);
     let guard = locks.acquire().wait().unwrap();
     assert!(guard.is_held());
+    let tokens = guard.tokens().unwrap().into_iter().map(|(_, token)| token);
+    assert!(tokens.eq(["/a", "/b", "/c"].map(|path| guard.token_of(path).unwrap())));
+    assert_eq!(guard.token_of("/d").unwrap_err().code(), ErrorCode::InvalidArgument);
     for path in ["/a", "/b", "/c"] {
         assert_eq!(sandbox.children(path).len(), 1);
         assert!(client.mutex(path).try_acquire().wait().unwrap().is_none());

@@ -146,7 +146,9 @@ fn a_waiter_is_not_granted_a_lock_because_the_waiter_before_it_gave_up() {
     type Acquire = fn(&Client, &str) -> zkcoord::Op<Guard>;
     let locks: [(&str, Acquire); 4] = [
         ("/mutex", |client, path| client.mutex(path).acquire()),
-        ("/reentrant", |client, path| client.reentrant_mutex(path).acquire()),
+        ("/reentrant", |client, path| {
+            client.reentrant_mutex(path).owned_by(zkcoord::thread_owner()).acquire()
+        }),
         ("/write", |client, path| client.rw_lock(path).write().acquire()),
         ("/kazoo", |client, path| client.mutex(path).scheme(Scheme::Kazoo).acquire()),
     ];

@@ -14,10 +14,16 @@ fn an_owner_acquires_again_and_the_last_guard_releases() {
         let sandbox = Sandbox::new();
         let proxy = sandbox.proxy();
         let client = sandbox.client_through(&proxy);
-        let first = client.reentrant_mutex("/lock").scheme(scheme).acquire().wait().unwrap();
+        let first = client
+            .reentrant_mutex("/lock")
+            .owned_by(zkcoord::thread_owner())
+            .scheme(scheme)
+            .acquire()
+            .wait()
+            .unwrap();
         proxy.clear_frames();
         // Another handle, the same client, the same thread.
-        let lock = client.reentrant_mutex("/lock").scheme(scheme);
+        let lock = client.reentrant_mutex("/lock").owned_by(zkcoord::thread_owner()).scheme(scheme);
         let second = lock.acquire().wait().unwrap();
         let third = lock.try_acquire().wait().unwrap().unwrap();
         let asked = |op| proxy.frames().iter().any(|frame| frame.is_request(op));
@@ -42,13 +48,24 @@ fn an_owner_acquires_again_and_the_last_guard_releases() {
 }
 
 #[test]
+fn a_call_without_an_owner_is_refused() {
+    let sandbox = Sandbox::new();
+    let lock = sandbox.client().reentrant_mutex("/lock");
+    for error in [lock.acquire().wait().unwrap_err(), lock.try_acquire().wait().unwrap_err()] {
+        assert_eq!(error.code(), ErrorCode::InvalidArgument);
+        assert!(error.to_string().contains("owned_by"), "{error}");
+    }
+}
+
+#[test]
 fn other_owners_wait() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let lock = client.reentrant_mutex("/lock");
+    let lock = client.reentrant_mutex("/lock").owned_by(zkcoord::thread_owner());
     let guard = lock.acquire().wait().unwrap();
     std::thread::scope(|scope| {
         scope.spawn(|| {
+            let lock = lock.clone().owned_by(zkcoord::thread_owner());
             assert!(lock.try_acquire().wait().unwrap().is_none());
             let error = lock.acquire().timeout(Duration::from_millis(100)).wait().unwrap_err();
             assert_eq!(error.code(), ErrorCode::Timeout);
@@ -56,7 +73,14 @@ fn other_owners_wait() {
     });
     assert!(lock.clone().owned_by(7).try_acquire().wait().unwrap().is_none());
     assert!(
-        sandbox.client().reentrant_mutex("/lock").try_acquire().wait().unwrap().is_none(),
+        sandbox
+            .client()
+            .reentrant_mutex("/lock")
+            .owned_by(zkcoord::thread_owner())
+            .try_acquire()
+            .wait()
+            .unwrap()
+            .is_none(),
         "another client"
     );
     let of_seven = lock.clone().owned_by(7);
@@ -77,7 +101,7 @@ fn owners_never_overlap() {
     std::thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
-                let lock = client.reentrant_mutex("/lock");
+                let lock = client.reentrant_mutex("/lock").owned_by(zkcoord::thread_owner());
                 for _ in 0..20 {
                     let outer = lock.acquire().timeout(TIMEOUT).wait().unwrap();
                     assert!(!inside.swap(true, Ordering::SeqCst), "two owners");
@@ -121,7 +145,7 @@ fn concurrent_acquires_of_one_owner_share_a_place_in_the_queue() {
 fn a_lost_lock_does_not_count_as_held() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let lock = client.reentrant_mutex("/lock");
+    let lock = client.reentrant_mutex("/lock").owned_by(zkcoord::thread_owner());
     let (outer, inner) = (lock.acquire().wait().unwrap(), lock.acquire().wait().unwrap());
     let (sender, receiver) = mpsc::channel();
     for guard in [&outer, &inner] {
@@ -147,7 +171,7 @@ fn a_lost_lock_whose_node_still_exists_is_acquired_with_a_new_node() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let client = sandbox.short_client_through(&proxy);
-    let lock = client.reentrant_mutex("/lock");
+    let lock = client.reentrant_mutex("/lock").owned_by(zkcoord::thread_owner());
     let lost = lock.acquire().wait().unwrap();
     let session = client.session_id().unwrap();
     // The lease ends before the server ends the session.
@@ -168,7 +192,7 @@ fn a_lost_lock_whose_node_still_exists_is_acquired_with_a_new_node() {
 fn a_released_guard_gets_no_callbacks() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let lock = client.reentrant_mutex("/lock");
+    let lock = client.reentrant_mutex("/lock").owned_by(zkcoord::thread_owner());
     let (outer, inner) = (lock.acquire().wait().unwrap(), lock.acquire().wait().unwrap());
     let (sender, receiver) = mpsc::channel();
     for (guard, name) in [(&outer, "outer"), (&inner, "inner")] {
@@ -248,7 +272,7 @@ fn a_plain_guard_may_be_dropped_by_another_thread() {
 fn acquires_dropped_at_any_time_leave_nothing() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
-    let lock = client.reentrant_mutex("/lock");
+    let lock = client.reentrant_mutex("/lock").owned_by(zkcoord::thread_owner());
     for round in 0..100 {
         let (mut first, mut second) = (lock.acquire(), lock.acquire());
         // From "just sent" to "granted long ago". The outcome is not waited for.

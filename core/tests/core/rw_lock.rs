@@ -246,3 +246,32 @@ fn a_lost_write_lock_is_not_downgraded() {
     let writing = lock.write().acquire().timeout(TIMEOUT).wait().unwrap();
     assert!(writing.is_held(), "a lost lock does not count as held");
 }
+
+#[test]
+fn a_thread_that_has_only_asked_joins_its_read_lock_and_nothing_else() {
+    let sandbox = Sandbox::new();
+    let lock = sandbox.client().rw_lock("/lock");
+    let (read, write) = (lock.read().clone().asked_by(1), lock.write().clone().asked_by(1));
+    let assert_waits_for_itself = |side: &zkcoord::Mutex| {
+        let error = side.acquire().timeout(Duration::ZERO).wait().unwrap_err().to_string();
+        assert!(
+            error.contains("(this client); the calling thread or task has acquired it itself"),
+            "{error}"
+        );
+    };
+    let writing = write.acquire().wait().unwrap();
+    assert_waits_for_itself(&write);
+    assert_waits_for_itself(&read);
+    writing.release().wait().unwrap();
+
+    let first = read.acquire().wait().unwrap();
+    assert_waits_for_itself(&write);
+    let mut writer = sandbox.client().rw_lock("/lock").write().acquire();
+    assert!(is_waiting(&mut writer));
+    sandbox.await_children("/lock", 2);
+    let second = read.acquire().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(second.node(), first.node());
+    assert!(read.asked_by(2).try_acquire().wait().unwrap().is_none());
+    first.release().wait().unwrap();
+    assert!(second.is_held() && is_waiting(&mut writer));
+}

@@ -102,7 +102,7 @@ fn every_lock_counts_its_guards() {
     let both = client.multi_mutex(["/a", "/b"]);
     end(vec![both.acquire().wait().unwrap()]);
     assert_eq!((both.stats().count, both.stats().holds.count), (1, 1));
-    let lock = client.reentrant_mutex("/reentrant");
+    let lock = client.reentrant_mutex("/reentrant").owned_by(zkcoord::thread_owner());
     end(vec![lock.acquire().wait().unwrap(), lock.acquire().wait().unwrap()]);
     assert_eq!((lock.stats().count, lock.stats().holds.count), (2, 2));
     let rw = client.rw_lock("/rw").owned_by(1);

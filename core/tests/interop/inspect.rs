@@ -90,7 +90,7 @@ fn kazoo_and_curator_that_hold_at_once_are_warned_of() {
         let sandbox = Sandbox::new();
         let path = sandbox.path("/lock");
         sandbox.observer.create_all(&path).unwrap();
-        let mutex = ours(&sandbox).mutex("/lock");
+        let mutex = ours(&sandbox).mutex("/lock").scheme(Scheme::Curator);
         let java = (&mut java, Library::Curator);
         let python = (&mut python, Library::Kazoo);
         let mut peers = if first_is_java { [java, python] } else { [python, java] };

@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use crate::support::peer::{Entry, ExclusionFolder, Peer};
 use crate::support::{Sandbox, TIMEOUT};
-use zkcoord::{Client, Guard, Mutex, Op, Scheme};
+use zkcoord::{Client, ErrorCode, Guard, Mutex, Op, Scheme};
 use zkcoord_testkit::{eventually, shared};
 
 const CURATOR_MUTEX: Ours = |client| client.mutex("/lock");
 const CURATOR_READ: Ours = |client| client.rw_lock("/lock").read().clone();
 const CURATOR_WRITE: Ours = |client| client.rw_lock("/lock").write().clone();
+const NAMED_CURATOR_MUTEX: Ours = |client| client.mutex("/lock").scheme(Scheme::Curator);
 const KAZOO_MUTEX: Ours = |client| client.mutex("/lock").scheme(Scheme::Kazoo);
 const KAZOO_READ: Ours = |client| client.rw_lock("/lock").scheme(Scheme::Kazoo).read().clone();
 const KAZOO_WRITE: Ours = |client| client.rw_lock("/lock").scheme(Scheme::Kazoo).write().clone();
@@ -115,7 +116,7 @@ fn kazoos_locks_and_ours_take_turns() {
 
 #[test]
 fn kazoos_locks_with_curators_names_and_ours_take_turns() {
-    contend(kazoo, ["bilingual"; 3], [CURATOR_MUTEX; 3], CURATOR_MUTEX);
+    contend(kazoo, ["bilingual"; 3], [NAMED_CURATOR_MUTEX; 3], NAMED_CURATOR_MUTEX);
 }
 
 #[test]
@@ -159,7 +160,7 @@ fn a_holder_of_one_library_blocks_the_other() {
     assert_exclusion(&mut peer, "read", CURATOR_READ, true);
     let mut peer = kazoo();
     assert_exclusion(&mut peer, "mutex", KAZOO_MUTEX, false);
-    assert_exclusion(&mut peer, "bilingual", CURATOR_MUTEX, false);
+    assert_exclusion(&mut peer, "bilingual", NAMED_CURATOR_MUTEX, false);
     assert_exclusion(&mut peer, "bilingual", KAZOO_MUTEX, false);
     assert_exclusion(&mut peer, "write", KAZOO_WRITE, false);
     assert_exclusion(&mut peer, "write", KAZOO_READ, false);
@@ -179,6 +180,39 @@ fn assert_we_wait_for(peer: &mut Peer, kind: &str, ours: Ours) {
     assert!(waiting.wait().unwrap().is_held(), "{theirs}");
 }
 
+#[test]
+fn a_lock_without_a_named_scheme_refuses_to_queue_beside_kazoo() {
+    let (sandbox, mut peer) = (Sandbox::new(), kazoo());
+    let (client, path) = (sandbox.client(), shared_lock(&sandbox));
+    peer.acquire("read", &path, TIMEOUT).unwrap();
+    let calls = [
+        client.mutex("/lock").acquire(),
+        client.mutex("/lock").handoff(5).acquire(),
+        client.reentrant_mutex("/lock").owned_by(1).acquire(),
+        client.rw_lock("/lock").read().acquire(),
+        client.rw_lock("/lock").write().acquire(),
+        client.multi_mutex(["/free", "/lock"]).acquire(),
+        client.election("/lock").campaign(),
+    ];
+    let errors = calls.map(|call| call.timeout(TIMEOUT).wait().unwrap_err());
+    for error in errors.into_iter().chain(client.mutex("/lock").try_acquire().wait().map(drop).err()) {
+        assert_eq!(error.code(), ErrorCode::InvalidArgument);
+        assert!(error.to_string().contains(r#"scheme to "kazoo""#), "{error}");
+    }
+    sandbox.await_children("/lock", 1);
+}
+
+#[test]
+fn a_semaphore_refuses_the_path_of_kazoos() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    for number in ["2", "1000"] {
+        client.value("/gpus").set(number).wait().unwrap();
+        let error = client.semaphore("/gpus", 2).acquire(1).timeout(TIMEOUT).wait().unwrap_err();
+        assert!(error.code() == ErrorCode::InvalidArgument && error.to_string().contains("kazoo"), "{error}");
+    }
+}
+
 /// Pairs of locks that do not exclude each other both ways, because only zkcoord reads all names. zkcoord waits for the
 /// other.
 #[test]
@@ -188,8 +222,10 @@ fn we_wait_for_holders_of_every_name() {
     assert_we_wait_for(&mut peer, "read", KAZOO_WRITE);
     assert_we_wait_for(&mut peer, "mutex", KAZOO_MUTEX);
     let mut peer = kazoo();
-    assert_we_wait_for(&mut peer, "mutex", CURATOR_MUTEX);
-    assert_we_wait_for(&mut peer, "read", CURATOR_WRITE);
+    assert_we_wait_for(&mut peer, "mutex", NAMED_CURATOR_MUTEX);
+    assert_we_wait_for(&mut peer, "read", |client| {
+        client.rw_lock("/lock").scheme(Scheme::Curator).write().clone()
+    });
 }
 
 /// Curator 5.4 gives the read lock of a downgrade a new number. A writer that queued before acquires the lock beside it,

@@ -39,7 +39,8 @@ pub(super) struct Search {
 impl Search {
     pub(super) fn new(key: Key, rules: AbsenceRules, options: LoadOptions, retry: Retry) -> Search {
         let behind = Arc::new(Notify::new());
-        let attempt = LockAttempt::new(key.context.clone(), key.node.clone(), Scheme::Curator, Kind::Load);
+        let attempt =
+            LockAttempt::new(key.context.clone(), key.node.clone(), Some(Scheme::Curator), Kind::Load);
         let others = behind.clone();
         let attempt = attempt.retry(retry).on_behind(move |_| {
             others.notify_one();

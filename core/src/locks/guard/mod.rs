@@ -17,6 +17,7 @@ use crate::locks::held::HeldNode;
 use crate::locks::held::hold::Hold;
 use crate::locks::held::write_order::WriteOrder;
 use crate::op::Op;
+use crate::path::directory_of;
 use crate::runtime::{ProcessBound, Runtime};
 use crate::session::{Loss, Session, TrackedNode};
 use crate::stats::Held;
@@ -200,6 +201,30 @@ impl Guard {
     /// ```
     pub fn due(&self) -> Option<SystemTime> {
         self.holds().first()?.held_node().job_run()?.due()
+    }
+
+    /// Returns the fencing token of the lock at `path`. Each lock of a [`MultiMutex`](crate::MultiMutex) has its own, and
+    /// [`token`](Guard::token) fences only the first.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if the guard holds no mutex or read/write lock at `path`; `FORKED` in a child of fork().
+    ///
+    /// # Examples
+    /// ```no_run
+    /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
+    /// let guard = client.multi_mutex(["/accounts/7", "/accounts/12"]).acquire().await?;
+    /// println!("debiting account 7 with token {}", guard.token_of("/accounts/7")?);
+    /// # Ok(()) }
+    /// ```
+    pub fn token_of(&self, path: impl AsRef<str>) -> Result<u64> {
+        let (holds, path) = (&self.state.get()?.holds, path.as_ref());
+        // A multi-mutex has sorted its paths.
+        match holds.binary_search_by(|hold| directory_of(hold.held_node().node()).cmp(path)) {
+            Ok(index) => Ok(holds[index].held_node().token()),
+            Err(_) => {
+                Err(Error::invalid_argument("path", path, "must be the path of one of the guard's locks"))
+            }
+        }
     }
 
     /// Returns every node of the guard with its token. Each of several locks fences its own resource: compare only tokens of one

@@ -48,7 +48,7 @@ use waiters::Waiters;
 pub(crate) const HELD_IN_PROCESS: &str = "held by another task of this client";
 
 /// The path, the scheme and the identity that the waiters of a local queue have in common, because one node stands for all of them.
-pub(crate) type LocalQueueKey = (ZnodePath, Scheme, Arc<str>);
+pub(crate) type LocalQueueKey = (ZnodePath, Option<Scheme>, Arc<str>);
 
 /// The local queues of one client.
 #[derive(Debug, Default)]
@@ -102,7 +102,7 @@ impl LocalQueues {
 /// The tasks of one client that hold or wait for one mutex.
 pub(crate) struct LocalQueue {
     path: ZnodePath,
-    scheme: Scheme,
+    scheme: Option<Scheme>,
     identity: Arc<str>,
     state: Mutex<State>,
     /// Notified when a waiter has timed out.

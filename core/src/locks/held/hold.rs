@@ -52,8 +52,6 @@ pub(crate) struct Hold {
     /// The final state, set when the guard ends the hold.
     ended: OnceLock<HoldState>,
     callbacks: Mutex<Callbacks>,
-    /// Keeps the owner's record of its locks (`owner/`) alive until the hold is dropped.
-    owner: OnceLock<Arc<dyn Any + Send + Sync>>,
     /// The timer task that gives the lock up after `max_hold`.
     limit: Mutex<Option<AbortHandle>>,
     /// The local queue that may get the lock when the hold ends.
@@ -81,7 +79,6 @@ impl Hold {
             held_node,
             ended: OnceLock::new(),
             callbacks: Mutex::default(),
-            owner: OnceLock::new(),
             limit: Mutex::default(),
             handoff_target: OnceLock::new(),
             handles_loss: AtomicBool::new(false),
@@ -92,11 +89,6 @@ impl Hold {
 
     pub(crate) fn held_node(&self) -> &Arc<HeldNode> {
         &self.held_node
-    }
-
-    /// Sets the owner's record, once.
-    pub(crate) fn set_owner(&self, owner: Arc<dyn Any + Send + Sync>) {
-        drop(self.owner.set(owner));
     }
 
     /// Keeps a value until the guard ends the hold, even after a loss.

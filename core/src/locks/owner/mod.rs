@@ -3,6 +3,9 @@
 //!
 //! An owner is a number that the caller gives for a thread or a task. Its holds are recorded for each path of a client. Only a
 //! lock that is certainly held counts: a lost lock is queued for again, unless its node must stay.
+//!
+//! A side of a read/write lock is also recorded for the thread or task that has merely asked for it. That one may have passed the
+//! guard to a worker, so it never shares a write lock. It does join its read lock, or it would wait for itself behind a writer.
 
 pub(crate) mod downgrade;
 pub(crate) mod role;
@@ -37,7 +40,23 @@ pub(crate) struct Entry {
     /// Serializes the owner's attempts on a reentrant lock. A second attempt waits here for the first, and then shares the lock
     /// that the first has acquired.
     pub(crate) turn: Arc<AsyncMutex<()>>,
-    held: Mutex<Vec<(Role, Weak<Hold>)>>,
+    held: Mutex<Vec<Record<Weak<Hold>>>>,
+}
+
+/// A hold that was acquired for the number of an [`Entry`].
+#[derive(Debug)]
+struct Record<H = Arc<Hold>> {
+    role: Role,
+    /// `false` if that number has only asked for the lock.
+    is_owned: bool,
+    hold: H,
+}
+
+impl Record {
+    /// Returns whether a call in the role `want` must treat this hold like that of another thread or task.
+    fn is_foreign_to(&self, want: Role) -> bool {
+        !self.is_owned && want.is_side() && (self.role, want) != (Role::Read, Role::Read)
+    }
 }
 
 /// The way in which an owner acquires a lock.
@@ -57,13 +76,18 @@ impl Owners {
     pub(crate) fn entry(&self, path: &ZnodePath, owner: u64) -> Arc<Entry> {
         self.0.get((path.clone(), owner), |_| Entry::default())
     }
+
+    pub(crate) fn find(&self, path: &ZnodePath, owner: u64) -> Option<Arc<Entry>> {
+        self.0.find(&(path.clone(), owner))
+    }
 }
 
 /// Records which thread or task has just been granted the mutex at `path`.
 pub(crate) fn record_mutex(context: &Context, path: &ZnodePath, requester: Requester, holds: &[Arc<Hold>]) {
-    holds.iter().for_each(|hold| hold.held_node().grant_to(requester.asking_owner()));
-    if let Requester::Owning(owner) = requester {
-        context.shared::<Owners>().entry(path, owner).record(Role::Mutex, holds);
+    let asker = requester.asker.filter(|_| requester.owner.is_none());
+    holds.iter().for_each(|hold| hold.held_node().grant_to(asker));
+    if let Some(owner) = requester.owner {
+        context.shared::<Owners>().entry(path, owner).record(Role::Mutex, true, holds);
     }
 }
 
@@ -77,20 +101,15 @@ pub(crate) fn give_up_abandoned(
     path: &ZnodePath,
     requester: Requester,
 ) -> Result<(), Error> {
-    match requester {
-        Requester::Unknown => {}
-        Requester::Asking(owner) => {
-            if !ask_to_yield(context, path, owner) {
-                return Err(would_deadlock(path, LOST_IN_BLOCK));
-            }
-            context.supervisor().session_now().inspect(|session| session.note_waiter_in(path, Some(owner)));
+    if let Some(owner) = requester.owner {
+        let held = context.shared::<Owners>().find(path, owner).map(|entry| entry.records());
+        let mutexes = held.iter().flatten().filter(|held| held.role == Role::Mutex && !held.hold.has_ended());
+        mutexes.for_each(|held| held.hold.held_node().give_up_for_reacquire());
+    } else if let Some(asker) = requester.asker {
+        if !ask_to_yield(context, path, asker) {
+            return Err(would_deadlock(path, LOST_IN_BLOCK));
         }
-        Requester::Owning(owner) => {
-            let holds = context.shared::<Owners>().0.find(&(path.clone(), owner)).map(|entry| entry.holds());
-            let mutexes =
-                holds.iter().flatten().filter(|(role, hold)| *role == Role::Mutex && !hold.has_ended());
-            mutexes.for_each(|(_, hold)| hold.held_node().give_up_for_reacquire());
-        }
+        context.supervisor().session_now().inspect(|session| session.note_waiter_in(path, Some(asker)));
     }
     Ok(())
 }
@@ -111,19 +130,21 @@ pub(crate) fn check(
     want: Role,
     requester: Requester,
 ) -> Result<(), Error> {
-    let (Requester::Asking(owner) | Requester::Owning(owner)) = requester else { return Ok(()) };
-    if matches!(requester, Requester::Asking(_)) {
+    let asker = requester.mere_asker();
+    if let Some(asker) = asker {
         // A try inside the lost block needs no error, because it does not wait.
-        ask_to_yield(context, path, owner);
+        ask_to_yield(context, path, asker);
     }
-    let Some(entry) = context.shared::<Owners>().0.find(&(path.clone(), owner)) else { return Ok(()) };
-    match entry.verdict(want).1 {
+    // The owner of any other lock is checked when it looks for its route.
+    let owner = requester.owner.filter(|_| want == Role::Mutex);
+    let mut entries = [owner, asker].into_iter().filter_map(|id| context.shared::<Owners>().find(path, id?));
+    entries.try_for_each(|entry| match entry.verdict(want).1 {
         Verdict::Queue => entry.yield_lost(path, want),
         // Readers do not exclude each other.
         Verdict::Join if want == Role::Read => Ok(()),
         Verdict::Join | Verdict::Downgrade => Err(would_deadlock(path, "its owner holds it already")),
         Verdict::Refuse(why) => Err(would_deadlock(path, why)),
-    }
+    })
 }
 
 impl Entry {
@@ -134,7 +155,7 @@ impl Entry {
     pub(crate) fn route(&self, path: &ZnodePath, want: Role) -> Result<Route, Error> {
         let (held, verdict) = self.verdict(want);
         let held_nodes =
-            |role| held.iter().filter(move |(held, _)| *held == role).map(|(_, hold)| hold.held_node());
+            |role| held.iter().filter(move |held| held.role == role).map(|held| held.hold.held_node());
         let route = match verdict {
             Verdict::Queue => None,
             Verdict::Join => held_nodes(want).find_map(HeldNode::join).map(Route::Join),
@@ -145,26 +166,30 @@ impl Entry {
         Ok(route.unwrap_or(Route::Queue))
     }
 
-    fn verdict(&self, want: Role) -> (Vec<(Role, Arc<Hold>)>, Verdict) {
-        let held: Vec<_> = self.holds().into_iter().filter(|(_, hold)| hold.is_certain()).collect();
-        let roles: Vec<_> = held.iter().map(|(role, _)| *role).collect();
+    fn verdict(&self, want: Role) -> (Vec<Record>, Verdict) {
+        let mut held = self.records();
+        held.retain(|held| held.hold.is_certain() && !held.is_foreign_to(want));
+        let roles: Vec<_> = held.iter().map(|held| held.role).collect();
         (held, verdict(want, &roles))
     }
 
-    /// Records `holds` as the owner's.
-    pub(crate) fn record(self: &Arc<Entry>, role: Role, holds: &[Arc<Hold>]) {
+    /// Returns whether a call in the role `want` waits for a lock that the same thread or task has asked for.
+    pub(crate) fn blocks(&self, want: Role) -> bool {
+        self.records().iter().any(|held| held.is_foreign_to(want) && !held.hold.has_ended())
+    }
+
+    /// Records `holds` under this entry's number, until they end.
+    pub(crate) fn record(self: &Arc<Entry>, role: Role, is_owned: bool, holds: &[Arc<Hold>]) {
+        holds.iter().for_each(|hold| hold.attach(Box::new(self.clone())));
         let mut held = self.held.lock();
-        held.retain(|(_, hold)| hold.strong_count() > 0);
-        for hold in holds {
-            hold.set_owner(self.clone());
-            held.push((role, Arc::downgrade(hold)));
-        }
+        held.retain(|held| held.hold.strong_count() > 0);
+        held.extend(holds.iter().map(|hold| Record { role, is_owned, hold: Arc::downgrade(hold) }));
     }
 
     /// If the lease has lapsed, waits until it is renewed or the owner's nodes are lost. The nodes are not given up here, so a
     /// nested acquire that times out during an outage does not cost the owner the lock that it already holds.
     pub(crate) async fn lapse_ended(&self) {
-        for (_, hold) in self.holds() {
+        for Record { hold, .. } in self.records() {
             let node = hold.held_node();
             if !hold.is_certain() && !hold.has_ended() && (hold.peek_loss().is_none() || node.is_retained()) {
                 select(Box::pin(node.retention_ended()), Box::pin(node.session().confirm())).await;
@@ -178,10 +203,12 @@ impl Entry {
     /// # Errors
     /// If a node must stay: `LOCK_LOST` for a call that would have re-entered it, and otherwise `WOULD_DEADLOCK`.
     pub(crate) fn yield_lost(&self, path: &ZnodePath, want: Role) -> Result<(), Error> {
-        for (role, hold) in
-            self.holds().into_iter().filter(|(_, hold)| !hold.has_ended() && !hold.is_certain())
-        {
-            let node = hold.held_node();
+        for held in self.records().iter().filter(|held| !held.hold.has_ended() && !held.hold.is_certain()) {
+            let (role, hold, node) = (held.role, &held.hold, held.hold.held_node());
+            // A worker may have this guard. Only one that is lost and bare is likely to be left over in the caller's loop.
+            if held.is_foreign_to(want) && (!node.is_retained() || node.has_block()) {
+                continue;
+            }
             if matches!(role, Role::Mutex | Role::Reentrant) && !node.has_block() {
                 node.lose_if_uncertain();
                 node.yield_if_bare();
@@ -202,9 +229,11 @@ impl Entry {
         Ok(())
     }
 
-    fn holds(&self) -> Vec<(Role, Arc<Hold>)> {
-        let held = self.held.lock();
-        held.iter().filter_map(|(role, hold)| Some((*role, hold.upgrade()?))).collect()
+    fn records(&self) -> Vec<Record> {
+        let upgrade = |&Record { role, is_owned, ref hold }: &Record<Weak<Hold>>| {
+            Some(Record { role, is_owned, hold: hold.upgrade()? })
+        };
+        self.held.lock().iter().filter_map(upgrade).collect()
     }
 }
 

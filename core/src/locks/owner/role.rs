@@ -2,24 +2,19 @@
 
 use crate::locks::queue::node_name::Kind;
 
-/// The caller that a lock is acquired for.
+/// The caller that a lock is acquired for, as far as it is known.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Requester {
-    #[default]
-    Unknown,
-    /// This owner makes the call, but may pass the guard to another thread or task.
-    Asking(u64),
-    /// This owner makes the call, and keeps the guard until the release.
-    Owning(u64),
+pub(crate) struct Requester {
+    /// The thread or task that makes the call. It may pass the guard to another one.
+    pub(crate) asker: Option<u64>,
+    /// The owner, which keeps the guard until the release.
+    pub(crate) owner: Option<u64>,
 }
 
 impl Requester {
-    /// Returns the owner that asks, if the guard may be passed on.
-    pub(crate) fn asking_owner(self) -> Option<u64> {
-        match self {
-            Requester::Asking(owner) => Some(owner),
-            Requester::Unknown | Requester::Owning(_) => None,
-        }
+    /// Returns the thread or task that asks, unless it is the owner too.
+    pub(crate) fn mere_asker(self) -> Option<u64> {
+        self.asker.filter(|asker| Some(*asker) != self.owner)
     }
 }
 
@@ -42,6 +37,11 @@ impl Role {
             Role::Read => Kind::Read,
             Role::Write => Kind::Write,
         }
+    }
+
+    /// Returns whether this is a side of a read/write lock.
+    pub(crate) fn is_side(self) -> bool {
+        matches!(self, Role::Read | Role::Write)
     }
 
     /// Returns whether an owner may hold the lock several times.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use parking_lot::Mutex;
 
-use super::node_name::ContenderName;
+use super::node_name::{ContenderName, belong_to_same_client};
 use crate::context::Context;
 use crate::locks::wait_reason::WaitReason;
 use crate::session::REVOCATIONS;
@@ -29,25 +29,28 @@ struct Predecessor {
     /// The number of contenders ahead, itself included.
     ahead: usize,
     is_holder: bool,
+    is_of_this_client: bool,
     sequence: i32,
 }
 
 impl Blocker {
-    /// Records the nearest predecessor by its node's name. If the predecessor has not changed, the identity that is already known
+    /// Records the nearest predecessor of the node `own` by its name. If the predecessor has not changed, the identity that is already known
     /// is kept.
-    pub(super) fn set(&self, node_name: &str, ahead: usize, is_holder: bool) {
+    pub(super) fn set(&self, own: &str, node_name: &str, ahead: usize, is_holder: bool) {
         self.note_first_ahead(ahead);
         let sequence = ContenderName::parse(node_name).map_or(i32::MAX, |name| name.sequence);
         let mut predecessor = self.predecessor.lock();
         let known = predecessor.take().filter(|known| known.sequence == sequence);
         let name = known.map_or_else(|| node_name.into(), |known| known.name);
-        *predecessor = Some(Predecessor { name, ahead, is_holder, sequence });
+        let is_of_this_client = belong_to_same_client(own, node_name);
+        *predecessor = Some(Predecessor { name, ahead, is_holder, is_of_this_client, sequence });
     }
 
     /// Notes that the nearest predecessor has this number and is of the same client as the attempt.
     pub(super) fn set_own(&self, sequence: i32, ahead: usize, name: Arc<str>) {
         self.note_first_ahead(ahead);
-        *self.predecessor.lock() = Some(Predecessor { name, ahead, is_holder: ahead == 1, sequence });
+        *self.predecessor.lock() =
+            Some(Predecessor { name, ahead, is_holder: ahead == 1, is_of_this_client: true, sequence });
     }
 
     fn note_first_ahead(&self, ahead: usize) {
@@ -114,8 +117,9 @@ impl Blocker {
         }
         match &*self.predecessor.lock() {
             None => WaitReason::NO_ANSWER,
-            Some(Predecessor { name, is_holder: true, .. }) if name_holder => {
-                WaitReason::contended(format!("held by {name}"))
+            Some(Predecessor { name, is_holder: true, is_of_this_client, .. }) if name_holder => {
+                let whose = if *is_of_this_client { " (this client)" } else { "" };
+                WaitReason::contended(format!("held by {name}{whose}"))
             }
             Some(Predecessor { name, ahead, .. }) => {
                 WaitReason::contended(format!("queued behind {name} ({ahead} ahead)"))

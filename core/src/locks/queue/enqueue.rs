@@ -100,7 +100,7 @@ impl LockAttempt {
         };
         // Use a new uuid for each create, because a server may still apply an earlier create that this attempt has given up on
         // (`session/orphans/late_creates.rs`).
-        let name_prefix = prefix(self.context.uuids().next(), self.scheme, self.kind);
+        let name_prefix = prefix(self.context.uuids().next(), self.scheme.unwrap_or_default(), self.kind);
         // Delete this client's lost nodes first, so that the attempt does not queue behind them.
         drop(session.delete_lost_in(link, &self.directory));
         let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;

@@ -77,7 +77,8 @@ use watches::{Ahead, Watches};
 pub(crate) struct LockAttempt {
     context: Arc<Context>,
     directory: ZnodePath,
-    scheme: Scheme,
+    /// `None` if the program could have named a scheme, and has not.
+    scheme: Option<Scheme>,
     kind: Kind,
     /// The data of its node. By default the identity of the client.
     pub(crate) identity: Arc<str>,
@@ -142,6 +143,16 @@ fn sequence_exhausted(directory: &ZnodePath, why: &str) -> Error {
     Error::new(ErrorCode::SequenceExhausted, format!("{}: {why}", directory.as_str()))
 }
 
+/// Returns the error for a queue that kazoo uses too, and in which it would overlook this client's nodes.
+fn shared_with_kazoo(directory: &ZnodePath) -> Error {
+    let message = format!(
+        "lock {}: kazoo uses it too, and does not see the nodes of the default scheme, so both could hold it; set the option \
+         scheme to \"kazoo\", or to \"curator\" if kazoo's Lock has extra_lock_patterns=[\"-lock-\"]",
+        directory.as_str()
+    );
+    Error::new(ErrorCode::InvalidArgument, message)
+}
+
 /// Returns the contender that holds a mutex, or `None` if there is no contender.
 ///
 /// # Errors
@@ -167,7 +178,7 @@ impl LockAttempt {
     pub(crate) fn new(
         context: Arc<Context>,
         directory: ZnodePath,
-        scheme: Scheme,
+        scheme: Option<Scheme>,
         kind: Kind,
     ) -> LockAttempt {
         LockAttempt {

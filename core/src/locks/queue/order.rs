@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use super::node_name::{ContenderName, Kind};
+use super::node_name::{ContenderName, Kind, Library};
 use super::position::{Position, exhausted_position, is_sequence_exhausted};
 use crate::session::Names;
 
@@ -14,6 +14,8 @@ pub(crate) struct Order {
     exhausted: Option<u32>,
     /// Some names are not those of a known recipe.
     has_unknown_names: bool,
+    /// Some nodes were created by kazoo.
+    has_kazoo_names: bool,
 }
 
 /// One contender in the order. It refers to its name by index, to stay small in a long queue.
@@ -39,6 +41,11 @@ pub(super) fn contains(names: &Names, name: &str) -> bool {
 /// Returns whether the listing has names of no known recipe, which may only look like contenders.
 pub(super) fn has_unknown_names(names: &Names) -> bool {
     names.len() > 1 && names.derived(Order::new).has_unknown_names
+}
+
+/// Returns whether a listing with the attempt's own node also has a node of kazoo.
+pub(super) fn has_kazoo_names(names: &Names) -> bool {
+    names.len() > 1 && names.derived(Order::new).has_kazoo_names
 }
 
 /// Returns the name of the first contender.
@@ -74,13 +81,21 @@ impl Order {
     pub(crate) fn new(names: &[String]) -> Order {
         let parsed = names.iter().zip(0_u32..);
         let parsed = parsed.filter_map(|(name, index)| Some((ContenderName::parse(name)?, index)));
-        let mut has_unknown_names = false;
-        let parsed = parsed.inspect(|(name, _)| has_unknown_names |= !name.is_known());
+        let (mut has_unknown_names, mut has_kazoo_names) = (false, false);
+        let parsed = parsed.inspect(|(name, _)| {
+            has_unknown_names |= !name.is_known();
+            has_kazoo_names |= name.library() == Library::Kazoo;
+        });
         // The index is part of the sort key, so that contenders with equal sequence numbers keep their order from the listing.
         let mut keys: Vec<_> =
             parsed.map(|(name, index)| (name.sequence, index, name.excludes(Kind::Read))).collect();
         keys.sort_unstable();
-        let mut order = Order { entries: Vec::with_capacity(keys.len()), exhausted: None, has_unknown_names };
+        let mut order = Order {
+            entries: Vec::with_capacity(keys.len()),
+            exhausted: None,
+            has_unknown_names,
+            has_kazoo_names,
+        };
         let (mut writers, mut last_writer) = (0, 0);
         for (sequence, name, excludes_readers) in keys {
             if is_sequence_exhausted(sequence) {

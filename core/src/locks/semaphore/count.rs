@@ -31,6 +31,8 @@ pub(super) enum StoredTotal {
         version: i32,
     },
     Permits(i32),
+    /// A decimal number as text, which kazoo's semaphore stores. That one has other nodes, so neither counts the other's permits.
+    Kazoo,
     /// There is no directory, or it has other data, or this client may not read it.
     Unusable,
 }
@@ -38,7 +40,8 @@ pub(super) enum StoredTotal {
 impl StoredTotal {
     fn of(data: &[u8], version: i32) -> StoredTotal {
         match <[u8; 4]>::try_from(data) {
-            // Reject four bytes of text, such as kazoo's "1000", which would read as more than half a billion permits.
+            _ if !data.is_empty() && data.iter().all(u8::is_ascii_digit) => StoredTotal::Kazoo,
+            // Reject four bytes of text, which would read as more than half a billion permits.
             Ok(bytes) if bytes[0] >= b' ' && bytes.trim_ascii().iter().all(u8::is_ascii_graphic) => {
                 StoredTotal::Unusable
             }
@@ -81,6 +84,11 @@ impl StoredTotal {
     /// # Errors
     /// `INVALID_ARGUMENT` if the totals differ.
     pub(super) fn check(self, path: &ZnodePath, total: usize) -> Result<()> {
+        if self == StoredTotal::Kazoo {
+            let why = "holds a decimal number, as kazoo's Semaphore stores it, and the two would not count each other's permits; \
+                       choose another path";
+            return Err(Error::invalid_argument("path", path.as_str(), why));
+        }
         match self.describe_mismatch(path, total) {
             Some(difference) => Err(Error::invalid_argument("permits", total, difference)),
             None => Ok(()),

@@ -174,7 +174,7 @@ impl PermitAttempt {
         // Queue for the gate even in a `try_acquire`, because the callers ahead may get their permits and release the gate right
         // away (`behind.rs`).
         let mut gate_attempt =
-            LockAttempt::new(context.clone(), gate_path.clone(), Scheme::Curator, Kind::Mutex);
+            LockAttempt::new(context.clone(), gate_path.clone(), Some(Scheme::Curator), Kind::Mutex);
         gate_attempt.identity = request.identity.clone();
         gate_attempt.is_ordered = !retry.is_never();
         gate_attempt.search = Search::new(GATE_LEVELS);
