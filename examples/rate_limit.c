@@ -9,7 +9,6 @@ int main(void) {
     zkcoord_client *client = NULL;
     zkcoord_rate_limiter *limiter = NULL;
     zkcoord_error *err = NULL;
-    bool more = false;
 
     if (zkcoord_client_connect(hosts ? hosts : "localhost:2181", NULL, &client, &err)) goto done;
     /* At most 10 in any second, by all processes together. */
@@ -18,8 +17,9 @@ int main(void) {
     if (zkcoord_rate_limiter_acquire(limiter, 1, 10000, &err)) goto done; /* ZKCOORD_STATUS_TIMEOUT after 10 s */
     printf("this one may go\n");
 
-    if (zkcoord_rate_limiter_try_acquire(limiter, 1, &more, &err)) goto done;
-    printf("another one %s\n", more ? "too" : "later");
+    /* A timeout of 0 tries once. */
+    printf("another one %s\n",
+           zkcoord_rate_limiter_acquire(limiter, 1, 0, NULL) == ZKCOORD_STATUS_OK ? "too" : "later");
 
 done:
     if (err) fprintf(stderr, "%s: %s\n", zkcoord_status_name(zkcoord_error_status(err)), zkcoord_error_message(err));

@@ -28,7 +28,7 @@
  *            while another call uses it, and options must be used by one thread at a time. Any thread may use and
  *            release a guard. Only for a zkcoord_reentrant_mutex and a zkcoord_rw_lock does it matter which thread
  *            acquires the lock, or which owner, if zkcoord_mutex_options_set_owner() names one. If tasks share threads,
- *            see ZKCOORD_OWNER_EACH_CALL and zkcoord_set_thread_owner().
+ *            see zkcoord_set_thread_owner().
  *            A thread needs 128 KiB of stack. pthread_cancel() takes effect after a call, not in it.
  * Callbacks  Run on a thread of zkcoord, one after another. Only those for the loss of a lock run at once, on other
  *            threads, also while other callbacks run. They are never called inside the function that registers them, but
@@ -90,9 +90,6 @@
 #define ZKCOORD_VERSION_MAJOR @MAJOR@
 #define ZKCOORD_VERSION_MINOR @MINOR@
 #define ZKCOORD_VERSION_PATCH @PATCH@
-
-/** For zkcoord_mutex_options_set_owner(): every call is a new owner, so tasks that share a thread exclude each other. */
-#define ZKCOORD_OWNER_EACH_CALL (-2)
 
 /** Marks every function of the library. Define ZKCOORD_STATIC to link the static library on Windows. */
 #if defined(_WIN32) && !defined(ZKCOORD_STATIC)

@@ -31,7 +31,7 @@
  *            while another call uses it, and options must be used by one thread at a time. Any thread may use and
  *            release a guard. Only for a zkcoord_reentrant_mutex and a zkcoord_rw_lock does it matter which thread
  *            acquires the lock, or which owner, if zkcoord_mutex_options_set_owner() names one. If tasks share threads,
- *            see ZKCOORD_OWNER_EACH_CALL and zkcoord_set_thread_owner().
+ *            see zkcoord_set_thread_owner().
  *            A thread needs 128 KiB of stack. pthread_cancel() takes effect after a call, not in it.
  * Callbacks  Run on a thread of zkcoord, one after another. Only those for the loss of a lock run at once, on other
  *            threads, also while other callbacks run. They are never called inside the function that registers them, but
@@ -93,9 +93,6 @@
 #define ZKCOORD_VERSION_MAJOR 0
 #define ZKCOORD_VERSION_MINOR 2
 #define ZKCOORD_VERSION_PATCH 0
-
-/** For zkcoord_mutex_options_set_owner(): every call is a new owner, so tasks that share a thread exclude each other. */
-#define ZKCOORD_OWNER_EACH_CALL (-2)
 
 /** Marks every function of the library. Define ZKCOORD_STATIC to link the static library on Windows. */
 #if defined(_WIN32) && !defined(ZKCOORD_STATIC)
@@ -1192,9 +1189,10 @@ zkcoord_status zkcoord_key_path(const char *base,
  * that run several tasks on one thread: call it whenever the thread turns to another task, with a number greater than 0
  * that belongs to the task.
  *
- * With 0, the default, a blocking call acquires the lock for the thread, and each asynchronous call for an owner of its
- * own, so that the tasks of an event loop exclude each other. With a negative number, asynchronous calls acquire it for
- * the thread too. zkcoord_mutex_options_set_owner() takes precedence; ZKCOORD_OWNER_EACH_CALL is for that function only.
+ * With 0, the default, a blocking call acquires a zkcoord_reentrant_mutex for the thread, and each asynchronous call for an
+ * owner of its own, so that the tasks of an event loop exclude each other. A zkcoord_rw_lock then has no owner. With -1, the
+ * thread is the owner in all calls. With -2, asynchronous calls count as blocking calls of the thread, for code that waits
+ * for them. zkcoord_mutex_options_set_owner() takes precedence.
  *
  * A number greater than 0 also identifies the task in zkcoord_work_start() and zkcoord_turn_start(), on whichever thread
  * it continues. If another task closes the client, it waits for the function.
@@ -1255,6 +1253,18 @@ ZKCOORD_API size_t zkcoord_guard_token_count(const zkcoord_guard *guard);
  * only what its own lock protects, so compare only tokens of the same path.
  */
 ZKCOORD_API uint64_t zkcoord_guard_token_at(const zkcoord_guard *guard, size_t index);
+
+/**
+ * Stores the fencing token of the guard's lock at `path` in `*out`. Each lock of a multi mutex has its own, and
+ * zkcoord_guard_token() fences only the first.
+ *
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the guard holds no mutex or read/write lock at `path`.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_guard_token_of(const zkcoord_guard *guard,
+                                      const char *path,
+                                      uint64_t *out,
+                                      zkcoord_error **err);
 
 /**
  * Returns the path of the guard's node at `index`, below the client's chroot; NULL for NULL and if `index` is out of
@@ -1571,6 +1581,16 @@ zkcoord_status zkcoord_acquire_options_set_max_hold(zkcoord_acquire_options *opt
                                                     zkcoord_error **err);
 
 /**
+ * Sets whether the call fails with ZKCOORD_STATUS_TIMEOUT at once if the lock is taken, as it does with a timeout of 0.
+ * `timeout_ms` then limits only the wait for the server's answer; if it is negative or 0, to a quarter of the session
+ * timeout. Default: false. zkcoord_election_campaign() refuses this option.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_acquire_options_set_only_if_free(zkcoord_acquire_options *options,
+                                                        bool only_if_free,
+                                                        zkcoord_error **err);
+
+/**
  * Sets a callback for the position in the queue, and returns a new subscription; see "Callbacks" above. `fn` is called when
  * the call has to wait, and again when it learns of another position. It does not poll: a call that has many before it does
  * not learn of each step. `fn` may still be called when the lock is acquired.
@@ -1608,8 +1628,9 @@ typedef struct zkcoord_mutex_options zkcoord_mutex_options;
 ZKCOORD_API zkcoord_mutex_options *zkcoord_mutex_options_new(void);
 
 /**
- * Sets the naming scheme of the nodes that the lock creates: "curator" (the default; go-zookeeper can read them
- * too) or "kazoo". All clients that share the path must be able to read the names.
+ * Sets the naming scheme of the nodes that the lock creates: "curator", which go-zookeeper can read too, or
+ * "kazoo". All clients that share the path must be able to read the names. By default they are Curator's, and an acquire
+ * that meets a node of kazoo fails with ZKCOORD_STATUS_INVALID_ARGUMENT.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other name.
  */
@@ -1661,10 +1682,7 @@ zkcoord_status zkcoord_mutex_options_set_linger(zkcoord_mutex_options *options,
  * owner, also on the same thread. If it acquires a zkcoord_mutex again, or campaigns again while it leads, that fails
  * with ZKCOORD_STATUS_WOULD_DEADLOCK, where it would otherwise wait for itself.
  *
- * With ZKCOORD_OWNER_EACH_CALL, every call is a new owner, which waits for all others. Use it where tasks share threads
- * and have no numbers, as goroutines do. The lock is then not reentrant.
- *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other negative `owner`.
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `owner` is negative.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_mutex_options_set_owner(zkcoord_mutex_options *options,
@@ -1743,9 +1761,10 @@ zkcoord_status zkcoord_mutex_new_with_options(const zkcoord_client *client,
  * releases the lock.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if `timeout_ms` expires first. No lock is held then, and no node is left
- * behind. Fails with ZKCOORD_STATUS_WOULD_DEADLOCK also if this thread would wait for a lock that it holds itself,
- * with the same client, through a zkcoord_reentrant_mutex or a zkcoord_rw_lock. Waits for a lock that the thread
- * holds through a zkcoord_mutex. Fails with ZKCOORD_STATUS_NOT_AUTHORIZED, ZKCOORD_STATUS_QUOTA or
+ * behind. So a timeout of 0 tries once, and zkcoord_error_is_unreachable() tells a slow server from a taken lock.
+ *
+ * Fails with ZKCOORD_STATUS_WOULD_DEADLOCK if this thread holds another kind of lock at the path with the same client,
+ * other than a zkcoord_mutex. Otherwise it waits, even for itself. Fails with ZKCOORD_STATUS_NOT_AUTHORIZED, ZKCOORD_STATUS_QUOTA or
  * ZKCOORD_STATUS_SEQUENCE_EXHAUSTED if the server refuses.
  */
 ZKCOORD_API
@@ -1793,53 +1812,6 @@ zkcoord_status zkcoord_mutex_acquire_with_options_async(const zkcoord_mutex *mut
                                                         zkcoord_destroy_fn destroy,
                                                         zkcoord_op **op,
                                                         zkcoord_error **err);
-
-/**
- * Acquires the lock if it is free. Blocks for the server's answer, but does not wait for other holders. Returns a
- * new guard, to be freed with zkcoord_guard_free(), or NULL with ZKCOORD_STATUS_OK if the lock is taken.
- *
- * Fails with ZKCOORD_STATUS_CONNECTION_LOST if the client cannot reconnect in time, and with
- * ZKCOORD_STATUS_TIMEOUT if the server does not answer within a quarter of the session timeout; otherwise as
- * zkcoord_mutex_acquire().
- */
-ZKCOORD_API zkcoord_status zkcoord_mutex_try_acquire(const zkcoord_mutex *mutex, zkcoord_guard **out, zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_mutex_try_acquire().
- * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the lock is taken.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_mutex_try_acquire_async(const zkcoord_mutex *mutex,
-                                               zkcoord_guard_fn done,
-                                               void *user_data,
-                                               zkcoord_destroy_fn destroy,
-                                               zkcoord_op **op,
-                                               zkcoord_error **err);
-
-/**
- * Does the same as zkcoord_mutex_try_acquire(), and waits at most `timeout_ms` for the server's answer;
- * if that is negative or 0, a quarter of the session timeout, as zkcoord_mutex_try_acquire() does.
- *
- * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_mutex_try_acquire_for(const zkcoord_mutex *mutex,
-                                             int64_t timeout_ms,
-                                             zkcoord_guard **out,
-                                             zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_mutex_try_acquire_for().
- * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the lock is taken.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_mutex_try_acquire_for_async(const zkcoord_mutex *mutex,
-                                                   int64_t timeout_ms,
-                                                   zkcoord_guard_fn done,
-                                                   void *user_data,
-                                                   zkcoord_destroy_fn destroy,
-                                                   zkcoord_op **op,
-                                                   zkcoord_error **err);
 
 /**
  * Reads the holders and the waiters of the lock, and blocks for the server's answer. Returns a new queue; free it
@@ -1971,55 +1943,6 @@ zkcoord_status zkcoord_reentrant_mutex_acquire_with_options_async(const zkcoord_
                                                                   zkcoord_error **err);
 
 /**
- * Acquires the lock if it is free, or if this thread already holds it. Blocks for the server's answer, but does
- * not wait for other holders. Returns a new guard, to be freed with zkcoord_guard_free(), or NULL with
- * ZKCOORD_STATUS_OK if the lock is held by another owner.
- *
- * Fails as zkcoord_mutex_try_acquire() does.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_reentrant_mutex_try_acquire(const zkcoord_reentrant_mutex *mutex,
-                                                   zkcoord_guard **out,
-                                                   zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_reentrant_mutex_try_acquire().
- * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the lock is held by another owner.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_reentrant_mutex_try_acquire_async(const zkcoord_reentrant_mutex *mutex,
-                                                         zkcoord_guard_fn done,
-                                                         void *user_data,
-                                                         zkcoord_destroy_fn destroy,
-                                                         zkcoord_op **op,
-                                                         zkcoord_error **err);
-
-/**
- * Does the same as zkcoord_reentrant_mutex_try_acquire(), and waits at most `timeout_ms` for the server's answer;
- * if that is negative or 0, a quarter of the session timeout, as zkcoord_reentrant_mutex_try_acquire() does.
- *
- * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_reentrant_mutex_try_acquire_for(const zkcoord_reentrant_mutex *mutex,
-                                                       int64_t timeout_ms,
-                                                       zkcoord_guard **out,
-                                                       zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_reentrant_mutex_try_acquire_for().
- * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the lock is taken.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_reentrant_mutex_try_acquire_for_async(const zkcoord_reentrant_mutex *mutex,
-                                                             int64_t timeout_ms,
-                                                             zkcoord_guard_fn done,
-                                                             void *user_data,
-                                                             zkcoord_destroy_fn destroy,
-                                                             zkcoord_op **op,
-                                                             zkcoord_error **err);
-
-/**
  * Reads the queue of the lock as zkcoord_mutex_inspect() does. A lock that a thread has acquired several times
  * appears once.
  */
@@ -2061,14 +1984,15 @@ ZKCOORD_API void zkcoord_reentrant_mutex_free(zkcoord_reentrant_mutex *mutex);
  * A read/write lock: any number of readers, or one writer, granted in order of arrival. Readers cannot starve a
  * writer: readers that arrive after it wait for it.
  *
- * The thread that acquires a side owns the lock it gets until the guard is released, by any thread. Asynchronous calls
- * exclude each other also on one thread; zkcoord_mutex_options_set_owner() names other owners. With the same client
+ * By default it has no owner: a writer waits for all other guards, even those of its own thread, and a blocking reader
+ * joins a read lock that its thread has acquired. zkcoord_mutex_options_set_owner() and zkcoord_set_thread_owner() name an
+ * owner. Then, with the same client,
  * - the owner can acquire a side that it already holds again: at once, without any request, and with the same token.
  *   The side is released when its last guard is released;
  * - the owner of the write side can acquire the read side too, and may then release the write side: no other writer
  *   gets in between. The guard of the read side has the token of the write side;
  * - if the owner holds only the read side, acquiring the write side fails at once with ZKCOORD_STATUS_WOULD_DEADLOCK,
- *   and zkcoord_mutex_try_acquire() returns NULL, because two threads that did this would wait for each other.
+ *   because two owners that did this would wait for each other.
  */
 typedef struct zkcoord_rw_lock zkcoord_rw_lock;
 
@@ -2119,8 +2043,8 @@ ZKCOORD_API void zkcoord_rw_lock_free(zkcoord_rw_lock *lock);
  * Several mutexes that are acquired together: all or none, and by all clients in the same order, so that they cannot
  * deadlock. On each path it excludes every other lock that is acquired on that path.
  *
- * The guard holds all the locks, and is lost when one of them is lost. Its token is that of the first path in sorted
- * order, and fences only what belongs to that path.
+ * The guard holds all the locks, and is lost when one of them is lost. Fence each resource with the token of its own
+ * path, which zkcoord_guard_token_of() returns.
  */
 typedef struct zkcoord_multi_mutex zkcoord_multi_mutex;
 
@@ -2200,55 +2124,6 @@ zkcoord_status zkcoord_multi_mutex_acquire_with_options_async(const zkcoord_mult
                                                               zkcoord_destroy_fn destroy,
                                                               zkcoord_op **op,
                                                               zkcoord_error **err);
-
-/**
- * Acquires all the locks if all of them are free. Blocks for the server's answers, but does not wait for other
- * holders. Returns a new guard, to be freed with zkcoord_guard_free(), or NULL with ZKCOORD_STATUS_OK if one of
- * the locks is taken.
- *
- * Fails as zkcoord_mutex_try_acquire() does.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_multi_mutex_try_acquire(const zkcoord_multi_mutex *mutex,
-                                               zkcoord_guard **out,
-                                               zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_multi_mutex_try_acquire().
- * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if one of the locks is taken.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_multi_mutex_try_acquire_async(const zkcoord_multi_mutex *mutex,
-                                                     zkcoord_guard_fn done,
-                                                     void *user_data,
-                                                     zkcoord_destroy_fn destroy,
-                                                     zkcoord_op **op,
-                                                     zkcoord_error **err);
-
-/**
- * Does the same as zkcoord_multi_mutex_try_acquire(), and waits at most `timeout_ms` for the server's answer;
- * if that is negative or 0, a quarter of the session timeout, as zkcoord_multi_mutex_try_acquire() does.
- *
- * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_multi_mutex_try_acquire_for(const zkcoord_multi_mutex *mutex,
-                                                   int64_t timeout_ms,
-                                                   zkcoord_guard **out,
-                                                   zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_multi_mutex_try_acquire_for().
- * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if one of the locks is taken.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_multi_mutex_try_acquire_for_async(const zkcoord_multi_mutex *mutex,
-                                                         int64_t timeout_ms,
-                                                         zkcoord_guard_fn done,
-                                                         void *user_data,
-                                                         zkcoord_destroy_fn destroy,
-                                                         zkcoord_op **op,
-                                                         zkcoord_error **err);
 
 /**
  * Returns new statistics as zkcoord_mutex_stats() does; free them with zkcoord_stats_free().
@@ -2356,60 +2231,6 @@ zkcoord_status zkcoord_semaphore_acquire_with_options_async(const zkcoord_semaph
                                                             zkcoord_destroy_fn destroy,
                                                             zkcoord_op **op,
                                                             zkcoord_error **err);
-
-/**
- * Acquires `permits` permits if they are free and no one waits for permits. Blocks for the server's answer, but
- * does not wait for other holders. Returns a new guard, to be freed with zkcoord_guard_free(), or NULL with
- * ZKCOORD_STATUS_OK if the permits are not available.
- *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT as zkcoord_semaphore_acquire() does; otherwise as
- * zkcoord_mutex_try_acquire().
- */
-ZKCOORD_API
-zkcoord_status zkcoord_semaphore_try_acquire(const zkcoord_semaphore *semaphore,
-                                             int64_t permits,
-                                             zkcoord_guard **out,
-                                             zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_semaphore_try_acquire().
- * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the permits are not available.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_semaphore_try_acquire_async(const zkcoord_semaphore *semaphore,
-                                                   int64_t permits,
-                                                   zkcoord_guard_fn done,
-                                                   void *user_data,
-                                                   zkcoord_destroy_fn destroy,
-                                                   zkcoord_op **op,
-                                                   zkcoord_error **err);
-
-/**
- * Does the same as zkcoord_semaphore_try_acquire(), and waits at most `timeout_ms` for the server's answer;
- * if that is negative or 0, a quarter of the session timeout, as zkcoord_semaphore_try_acquire() does.
- *
- * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_semaphore_try_acquire_for(const zkcoord_semaphore *semaphore,
-                                                 int64_t permits,
-                                                 int64_t timeout_ms,
-                                                 zkcoord_guard **out,
-                                                 zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_semaphore_try_acquire_for().
- * `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the permits are not free.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_semaphore_try_acquire_for_async(const zkcoord_semaphore *semaphore,
-                                                       int64_t permits,
-                                                       int64_t timeout_ms,
-                                                       zkcoord_guard_fn done,
-                                                       void *user_data,
-                                                       zkcoord_destroy_fn destroy,
-                                                       zkcoord_op **op,
-                                                       zkcoord_error **err);
 
 /**
  * Reads the holders of permits, one entry for each permit, and after them the waiters. Blocks for the server's
@@ -5021,7 +4842,7 @@ zkcoord_status zkcoord_rate_limiter_options_set_burst(zkcoord_rate_limiter_optio
  * Sets what happens when no server answers: "raise", "allow" or "deny". Default: "raise", which fails, or waits for a
  * connection if the call waits.
  *
- * "allow" and "deny" answer as if there were no limit, or as if it were exhausted: zkcoord_rate_limiter_try_acquire(),
+ * "allow" and "deny" answer as if there were no limit, or as if it were exhausted:
  * zkcoord_rate_limiter_check() and zkcoord_rate_limiter_peek() if there is no connection, or no answer in time;
  * zkcoord_rate_limiter_acquire() when no server could be reached for a quarter of the session timeout, or at its own
  * timeout. "deny" makes the latter fail with ZKCOORD_STATUS_TIMEOUT.
@@ -5288,63 +5109,14 @@ zkcoord_status zkcoord_rate_limiter_reserve_async(const zkcoord_rate_limiter *li
                                                   zkcoord_error **err);
 
 /**
- * Acquires `permits` permits, all or none, if they are free now, and stores in `*out` whether they were. May block
- * for the server's answer, but does not wait for permits.
+ * Acquires `permits` permits, all or none, if they are free now, and returns a new decision: whether they were, how many
+ * are left, and when to try again. Free it with zkcoord_decision_free(). Waits at most `timeout_ms` for the server's
+ * answer; if that is negative or 0, a quarter of the session timeout. For a plain yes or no, call
+ * zkcoord_rate_limiter_acquire() with a timeout of 0.
  *
  * Fails with ZKCOORD_STATUS_CONNECTION_LOST if a request is needed and there is no connection, or it is lost
- * meanwhile, and with ZKCOORD_STATUS_TIMEOUT if the server does not answer within a quarter of the session
- * timeout; otherwise as zkcoord_rate_limiter_acquire().
- */
-ZKCOORD_API
-zkcoord_status zkcoord_rate_limiter_try_acquire(const zkcoord_rate_limiter *limiter,
-                                                int64_t permits,
-                                                bool *out,
-                                                zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_rate_limiter_try_acquire().
- * `done` receives whether the permits were free.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_rate_limiter_try_acquire_async(const zkcoord_rate_limiter *limiter,
-                                                      int64_t permits,
-                                                      zkcoord_bool_fn done,
-                                                      void *user_data,
-                                                      zkcoord_destroy_fn destroy,
-                                                      zkcoord_op **op,
-                                                      zkcoord_error **err);
-
-/**
- * Does the same as zkcoord_rate_limiter_try_acquire(), and waits at most `timeout_ms` for the server's answer;
- * if that is negative or 0, a quarter of the session timeout, as zkcoord_rate_limiter_try_acquire() does.
- *
- * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_rate_limiter_try_acquire_for(const zkcoord_rate_limiter *limiter,
-                                                    int64_t permits,
-                                                    int64_t timeout_ms,
-                                                    bool *out,
-                                                    zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_rate_limiter_try_acquire_for().
- * `done` receives whether the permits were free.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_rate_limiter_try_acquire_for_async(const zkcoord_rate_limiter *limiter,
-                                                          int64_t permits,
-                                                          int64_t timeout_ms,
-                                                          zkcoord_bool_fn done,
-                                                          void *user_data,
-                                                          zkcoord_destroy_fn destroy,
-                                                          zkcoord_op **op,
-                                                          zkcoord_error **err);
-
-/**
- * Acquires `permits` permits if they are free now, as zkcoord_rate_limiter_try_acquire_for() does, and returns a new
- * decision: whether they were, how many are left, and when to try again. Free it with zkcoord_decision_free(). Sends
- * no more requests, and fails for the same reasons.
+ * meanwhile, and with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time; otherwise as
+ * zkcoord_rate_limiter_acquire().
  */
 ZKCOORD_API
 zkcoord_status zkcoord_rate_limiter_check(const zkcoord_rate_limiter *limiter,

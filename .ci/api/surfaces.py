@@ -119,7 +119,7 @@ def cpp() -> Surface:
         ROOT / "include/zkcoord.hpp",
         *sorted((ROOT / "include/zkcoord").glob("*.hpp")),
     ]:
-        begin = r"^(class|struct) (?:\[\[nodiscard\]\] )?(\w+)\s*(?::([^{;]*))?\{\n"
+        begin = r"^(?:template <class Functions> )?(class|struct) (?:\[\[nodiscard\]\] )?(\w+)\s*(?::([^{;]*))?\{\n"
         for start, body in blocks(without_comments(file), begin, "\n};"):
             bases = re.findall(r"(?:::|\b)(\w+)<?", start[3] or "")
             classes[start[2]] = (
@@ -135,7 +135,7 @@ def cpp() -> Surface:
         return inherited | own
 
     found: Surface = {}
-    for name in classes:
+    for name in classes.keys() - {"Lock", "InspectableLock"}:  # they are only inherited from
         for member, given in members_of(name).items():
             own = f"{name}::{member}"
             if member in (name, "capi") or member.endswith("_async"):

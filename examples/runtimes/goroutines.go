@@ -32,16 +32,13 @@ func openLock(hosts, path string) (read, write *C.zkcoord_mutex) {
 	var err *C.zkcoord_error
 	var client *C.zkcoord_client
 	var lock *C.zkcoord_rw_lock
-	cHosts, cPath, options := C.CString(hosts), C.CString(path), C.zkcoord_mutex_options_new()
+	cHosts, cPath := C.CString(hosts), C.CString(path)
 	defer C.free(unsafe.Pointer(cHosts))
 	defer C.free(unsafe.Pointer(cPath))
-	defer C.zkcoord_mutex_options_free(options)
 
-	// By default, goroutines that happen to share a thread would share the lock too.
-	check(C.zkcoord_mutex_options_set_owner(options, C.ZKCOORD_OWNER_EACH_CALL, &err), &err)
 	check(C.zkcoord_client_connect(cHosts, nil, &client, &err), &err)
 	defer C.zkcoord_client_free(client)
-	check(C.zkcoord_rw_lock_new_with_options(client, cPath, options, &lock, &err), &err)
+	check(C.zkcoord_rw_lock_new(client, cPath, &lock, &err), &err)
 	defer C.zkcoord_rw_lock_free(lock)
 	check(C.zkcoord_rw_lock_read(lock, &read, &err), &err)
 	check(C.zkcoord_rw_lock_write(lock, &write, &err), &err)

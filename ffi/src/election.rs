@@ -9,7 +9,7 @@ use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::locks::acquire_options::zkcoord_acquire_options;
 use crate::locks::guard::{zkcoord_guard, zkcoord_guard_fn};
-use crate::locks::mutex_options::{labelled, zkcoord_mutex_options};
+use crate::locks::mutex_options::{with_scheme, zkcoord_mutex_options};
 use crate::locks::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::op::{call_done, zkcoord_destroy_fn};
 use crate::owner::Owner;
@@ -43,7 +43,8 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let election = client.0.election(unsafe { text("path", path) }?);
-        let mut election = labelled!(election, options).scheme(zkcoord_mutex_options::scheme(options)?);
+        zkcoord_mutex_options::refuse_handoff(options)?;
+        let mut election = with_scheme!(election, options);
         let owner = zkcoord_mutex_options::owner(options);
         if let Owner::Named(owner) = owner {
             election = election.owned_by(owner);
@@ -69,7 +70,7 @@ exported! {
             zkcoord_election(election, Owner::Named(_)) => election.campaign(),
             zkcoord_election(election, caller) => election.campaign_as(caller.id()),
         };
-        timed(zkcoord_acquire_options::apply(options, campaign), timeout_ms)
+        timed(zkcoord_acquire_options::apply_to_campaign(options, campaign)?, timeout_ms)
     }
     /// `done` receives the new guard.
     async fn zkcoord_election_campaign_async(done: zkcoord_guard_fn);

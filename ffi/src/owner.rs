@@ -21,9 +21,10 @@ thread_local! {
 /// that run several tasks on one thread: call it whenever the thread turns to another task, with a number greater than 0
 /// that belongs to the task.
 ///
-/// With 0, the default, a blocking call acquires the lock for the thread, and each asynchronous call for an owner of its
-/// own, so that the tasks of an event loop exclude each other. With a negative number, asynchronous calls acquire it for
-/// the thread too. zkcoord_mutex_options_set_owner() takes precedence; ZKCOORD_OWNER_EACH_CALL is for that function only.
+/// With 0, the default, a blocking call acquires a zkcoord_reentrant_mutex for the thread, and each asynchronous call for an
+/// owner of its own, so that the tasks of an event loop exclude each other. A zkcoord_rw_lock then has no owner. With -1, the
+/// thread is the owner in all calls. With -2, asynchronous calls count as blocking calls of the thread, for code that waits
+/// for them. zkcoord_mutex_options_set_owner() takes precedence.
 ///
 /// A number greater than 0 also identifies the task in zkcoord_work_start() and zkcoord_turn_start(), on whichever thread
 /// it continues. If another task closes the client, it waits for the function.
@@ -32,35 +33,35 @@ pub extern "C" fn zkcoord_set_thread_owner(owner: i64) -> i64 {
     THREAD_OWNER.replace(owner)
 }
 
+/// The argument of zkcoord_set_thread_owner() that names no owner, although it is not 0.
+const AS_BLOCKING: i64 = -2;
+
 /// The owner that the options of a lock choose.
 #[derive(Clone, Copy, Default)]
 pub(crate) enum Owner {
     /// zkcoord_set_thread_owner() decides.
     #[default]
     Caller,
-    EachCall,
     Named(u64),
 }
 
 impl Owner {
     pub(crate) fn from_c(owner: i64) -> Result<Owner, Error> {
-        /// `ZKCOORD_OWNER_EACH_CALL` of preamble.h. It is not -1, which means the opposite to zkcoord_set_thread_owner().
-        const EACH_CALL: i64 = -2;
-        match owner {
-            0 => Ok(Owner::Caller),
-            EACH_CALL => Ok(Owner::EachCall),
-            _ => number("owner", owner).map(Owner::Named),
-        }
+        if owner == 0 { Ok(Owner::Caller) } else { number("owner", owner).map(Owner::Named) }
     }
 
-    /// Returns the owner's id for the current call.
+    /// Returns the id of the current call's owner, or else of its thread.
     pub(crate) fn id(self) -> u64 {
         match self {
             Owner::Named(id) => id,
-            Owner::EachCall => unique_owner(),
             Owner::Caller if THREAD_OWNER.get() == 0 && STARTS_OPERATION.get() => unique_owner(),
             Owner::Caller => current_task().unwrap_or_else(thread_owner),
         }
+    }
+
+    /// Returns whether the program has named the current call's owner, in the options or for the thread.
+    pub(crate) fn is_named(self) -> bool {
+        matches!(self, Owner::Named(_)) || !matches!(THREAD_OWNER.get(), 0 | AS_BLOCKING)
     }
 }
 

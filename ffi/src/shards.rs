@@ -33,7 +33,8 @@ exported! {
     /// Creates shards as zkcoord_shards_new() does, with the identity and the name of the options, which it borrows for the
     /// call; NULL means the defaults. Shards have only the scheme "curator".
     fn zkcoord_shards_new_with_options(options: Option<&zkcoord_mutex_options>) {
-        if zkcoord_mutex_options::scheme(options)? != Scheme::Curator {
+        zkcoord_mutex_options::refuse_handoff(options)?;
+        if options.is_some_and(|options| options.scheme == Some(Scheme::Kazoo)) {
             return Err(Error::invalid_argument("scheme", "kazoo", "must be \"curator\" for shards"));
         }
         let client = given("client", client)?;

@@ -69,6 +69,8 @@ private:
     std::optional<Error> error_;
 };
 
+class Guard;
+
 /** The type of use_future. */
 struct use_future_t {};
 
@@ -156,6 +158,18 @@ private:
 
 namespace detail {
 
+/** Returns whether a call with the option `only_if_free` has failed because its lock is taken. */
+inline bool is_taken(zkcoord_status status, const zkcoord_error *error) noexcept {
+    return status == ZKCOORD_STATUS_TIMEOUT && !zkcoord_error_is_unreachable(error);
+}
+
+/** Makes the result of such a call, which is empty if the lock is taken. */
+struct FromTry {
+    template <class Raw, class Result = Guard> std::optional<Result> operator()(Raw guard) const {
+        return FromC<std::optional<Result>>::make(guard);
+    }
+};
+
 /** Starts calls whose completion functions in C get these results. */
 template <class... Results> class Completion {
 public:
@@ -183,7 +197,7 @@ public:
     template <class Value, class Done, class Make> static auto completing(Done &&done, Make make) {
         return [done = std::decay_t<Done>(std::forward<Done>(done)),
                 make = std::move(make)](zkcoord_status status, Results... results, const zkcoord_error *error) mutable {
-            if (status != ZKCOORD_STATUS_OK) {
+            if (status != ZKCOORD_STATUS_OK && !(std::is_same_v<Make, FromTry> && is_taken(status, error))) {
                 std::optional<Error> failure(std::in_place, status, error);
                 done(Outcome<Value>(*failure));
                 tsan::reset_unobserved(failure);
@@ -271,28 +285,30 @@ protected:
     }
 };
 
-#if defined(__cpp_lib_jthread)
-/** Makes this thread the owner of locks that it acquires asynchronously, unless it works for another owner. */
-class OwnedByThread {
+/** Calls zkcoord_set_thread_owner() for a scope, unless the program has named an owner for the thread. */
+class ThreadOwner {
 public:
-    OwnedByThread() noexcept : before_(zkcoord_set_thread_owner(-1)) {
-        if (before_ > 0) zkcoord_set_thread_owner(before_);
+    enum Mode { named = -1, as_blocking = -2 };
+
+    explicit ThreadOwner(Mode mode) noexcept : before_(zkcoord_set_thread_owner(mode)) {
+        if (before_ != 0) zkcoord_set_thread_owner(before_);
     }
-    OwnedByThread(const OwnedByThread &) = delete;
-    OwnedByThread &operator=(const OwnedByThread &) = delete;
-    ~OwnedByThread() { zkcoord_set_thread_owner(before_); }
+    ThreadOwner(const ThreadOwner &) = delete;
+    ThreadOwner &operator=(const ThreadOwner &) = delete;
+    ~ThreadOwner() { zkcoord_set_thread_owner(before_); }
 
 private:
     std::int64_t before_;
 };
 
+#if defined(__cpp_lib_jthread)
 /** Waits for the operation that `start(done)` starts, and cancels it when the token is asked to stop. */
 template <class Value, class Start> Value wait_or_stop(const std::stop_token &stop, Start start) {
     if (stop.stop_requested()) throw Error(Status::cancelled, "the stop token was asked to stop before the call");
     // Shared with the callback, which may run after this function has returned: op.wait() throws in a callback.
     const auto received = std::make_shared<std::optional<Outcome<Value>>>();
     const Op op = [&] {
-        const OwnedByThread owned;
+        const ThreadOwner blocking(ThreadOwner::as_blocking);
         return start([received](Outcome<Value> outcome) { received->emplace(std::move(outcome)); });
     }();
     try {

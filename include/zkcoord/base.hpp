@@ -178,6 +178,27 @@ private:
     std::int64_t milliseconds_;
 };
 
+/**
+ * A std::optional of something that holds a lock until it is destroyed. A temporary one cannot be tested, because the code that
+ * follows would run without the lock: write `if (auto guard = mutex.try_acquire())`.
+ */
+template <class T> class [[nodiscard]] Maybe : public std::optional<T> {
+public:
+    using std::optional<T>::optional;
+    using std::optional<T>::operator=;
+
+    explicit operator bool() const & noexcept { return std::optional<T>::has_value(); }
+    explicit operator bool() const && = delete;
+    bool has_value() const & noexcept { return std::optional<T>::has_value(); }
+    bool has_value() const && = delete;
+    friend bool operator==(Maybe &&, std::nullopt_t) = delete;
+    friend bool operator!=(Maybe &&, std::nullopt_t) = delete;
+
+    T *operator->() & noexcept { return &**this; }
+    const T *operator->() const & noexcept { return &**this; }
+    const T *operator->() const && = delete;
+};
+
 namespace detail {
 
 /** Converts an argument to the type that zkcoord.h takes: durations to milliseconds, everything else to itself. */
@@ -220,6 +241,11 @@ template <class Class> struct FromC<std::optional<Class>> {
     static std::optional<Class> make(Raw object) {
         return object ? std::optional<Class>(FromC<Class>::make(object)) : std::nullopt;
     }
+};
+
+template <class Class> struct FromC<Maybe<Class>> {
+    using Raw = typename FromC<Class>::Raw;
+    static Maybe<Class> make(Raw object) { return object ? Maybe<Class>(FromC<Class>::make(object)) : Maybe<Class>(); }
 };
 
 /** Calls `function(arguments..., &out, &err)` and returns what it stores in `out`. Throws as call() does. */

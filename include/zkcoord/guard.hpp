@@ -35,13 +35,23 @@ struct NodeToken {
  * for too long. The guard reports that before the servers can grant the lock to another client. The token() lets the receiver
  * of a write refuse one that comes after that.
  *
- * Any thread may use and release a guard.
+ * Any thread may use and release a guard. Give it a name: a temporary releases its lock at once, so its tokens cannot be read.
  */
 class [[nodiscard]] Guard : public detail::AsyncHandle<zkcoord_guard, zkcoord_guard_free> {
 public:
     /** Returns the fencing token: larger than that of every holder before. Pass it along with every write. Some guards of one
      *  client share a token: docs/guarantees.md lists them. */
-    std::uint64_t token() const noexcept { return zkcoord_guard_token(capi()); }
+    std::uint64_t token() const & noexcept { return zkcoord_guard_token(capi()); }
+    std::uint64_t token() const && = delete;
+
+    /**
+     * Returns the fencing token of the lock at `path`. Each lock of a MultiMutex has its own, and token() fences only the first.
+     * Throws Status::invalid_argument if the guard holds no mutex or read/write lock there.
+     */
+    std::uint64_t token_of(const std::string &path) const & {
+        return result<std::uint64_t>(zkcoord_guard_token_of, detail::text("path", path));
+    }
+    std::uint64_t token_of(const std::string &path) const && = delete;
 
     /** Returns the scheduled time of the run, if this is the guard of a job with a schedule or a period. */
     std::optional<std::chrono::system_clock::time_point> due() const noexcept {
@@ -58,15 +68,17 @@ public:
      * each permit. Each token fences what its own lock protects: compare only tokens of the same path. token() is the first
      * one.
      */
-    std::vector<NodeToken> tokens() const {
+    std::vector<NodeToken> tokens() const & {
         std::vector<NodeToken> tokens;
         for (std::size_t i = 0; i < zkcoord_guard_token_count(capi()); i++)
             tokens.push_back({zkcoord_guard_node_at(capi(), i), zkcoord_guard_token_at(capi(), i)});
         return tokens;
     }
+    std::vector<NodeToken> tokens() const && = delete;
 
     /** Returns whether the lock is held for certain at this moment. Costs no round trip. */
-    bool is_held() const noexcept { return zkcoord_guard_is_held(capi()); }
+    bool is_held() const & noexcept { return zkcoord_guard_is_held(capi()); }
+    bool is_held() const && = delete;
 
     /**
      * Returns how much longer the lock is held for certain if no server answers from now on; zero if it is not held any

@@ -139,7 +139,7 @@ public:
      * the timeout, by default for a quarter of the session timeout; throws Status::timeout if there is none.
      */
     [[nodiscard]] bool try_acquire(std::int64_t permits = 1, Timeout timeout = {}) {
-        return result<bool>(zkcoord_rate_limiter_try_acquire_for, permits, timeout);
+        return check(permits, timeout).allowed();
     }
 
     /**
@@ -195,7 +195,11 @@ public:
 
     /** Starts try_acquire() with a timeout. */
     template <class Done> auto try_acquire_async(std::int64_t permits, Timeout timeout, Done &&done) {
-        return start<bool>(std::forward<Done>(done), zkcoord_rate_limiter_try_acquire_for_async, permits, timeout);
+        const auto allowed = [](zkcoord_decision *decision) {
+            return detail::FromC<Decision>::make(decision).allowed();
+        };
+        return detail::Completion<zkcoord_decision *>::begin(
+            std::forward<Done>(done), allowed, zkcoord_rate_limiter_check_async, capi(), permits, timeout);
     }
 
     /** Starts check(). */
@@ -410,8 +414,8 @@ public:
      * Asks for a key, and waits while others load it. Returns nothing if the key is absent, otherwise the turn in which the
      * caller is to load it. A thread that has a turn and asks for the same key again gets Status::would_deadlock.
      */
-    [[nodiscard]] std::optional<LoadTurn> begin(const std::string &key, Timeout timeout = {}) {
-        return result<std::optional<LoadTurn>>(zkcoord_miss_guard_begin, detail::bytes(key), key.size(), timeout);
+    Maybe<LoadTurn> begin(const std::string &key, Timeout timeout = {}) {
+        return result<Maybe<LoadTurn>>(zkcoord_miss_guard_begin, detail::bytes(key), key.size(), timeout);
     }
 
     /** Starts begin(). */
@@ -422,9 +426,10 @@ public:
 
 #if defined(__cpp_lib_jthread)
     /** Waits as begin() does. Throws Status::cancelled if the token is asked to stop first. */
-    [[nodiscard]] std::optional<LoadTurn> begin(std::stop_token stop, const std::string &key, Timeout timeout = {}) {
-        return detail::wait_or_stop<std::optional<LoadTurn>>(
+    Maybe<LoadTurn> begin(std::stop_token stop, const std::string &key, Timeout timeout = {}) {
+        auto turn = detail::wait_or_stop<std::optional<LoadTurn>>(
             stop, [&](auto done) { return begin_async(key, timeout, std::move(done)); });
+        return turn ? Maybe<LoadTurn>(std::move(*turn)) : Maybe<LoadTurn>();
     }
 #endif
 

@@ -112,6 +112,30 @@ private:
     std::minstd_rand random_{std::random_device{}()};
 };
 
+/** Returns the options that make an acquire a try. */
+inline AcquireOptions only_if_free() {
+    AcquireOptions options;
+    call(zkcoord_acquire_options_set_only_if_free, options.capi(), true);
+    return options;
+}
+
+/** Calls `acquire(arguments..., options, &guard, &err)` as a try. */
+template <class Function, class... Arguments> Maybe<Guard> try_acquire(Function acquire, Arguments... arguments) {
+    try {
+        return result<Guard>(acquire, arguments..., only_if_free().capi());
+    } catch (const Error &error) {
+        if (error.status() != Status::timeout || error.is_unreachable()) throw;
+        return std::nullopt;
+    }
+}
+
+/** Starts try_acquire(). */
+template <class Done, class Function, class... Arguments>
+auto start_try(Done &&done, Function acquire, Arguments... arguments) {
+    return Completion<zkcoord_guard *>::begin(std::forward<Done>(done), FromTry(), acquire, arguments...,
+                                              only_if_free().capi());
+}
+
 /**
  * The members of a Mutex, ReentrantMutex and MultiMutex. It can be used in two ways. acquire() and its variants return a
  * Guard, which any thread may release. lock() and its variants make it a TimedLockable, for std::unique_lock,
@@ -124,8 +148,8 @@ template <class Functions> class Lock : public Functions::Handle {
 public:
     /**
      * Waits until the lock is held. Throws Status::timeout if the timeout passes first: then nothing is held. Throws
-     * Status::would_deadlock if this thread would wait for a lock that it holds itself as a ReentrantMutex or RwLock of the
-     * same client.
+     * Status::would_deadlock if this thread holds the path as another kind of lock of the same client, or through
+     * RwLock::lock().
      */
     Guard acquire(Timeout timeout = {}) { return this->template result<Guard>(Functions::acquire(), timeout, nullptr); }
 
@@ -139,8 +163,8 @@ public:
      * by default for a quarter of the session timeout. Throws Status::timeout if there is none, and Status::connection_lost if
      * not connected.
      */
-    [[nodiscard]] std::optional<Guard> try_acquire(Timeout timeout = {}) {
-        return this->template result<std::optional<Guard>>(Functions::try_acquire(), timeout);
+    Maybe<Guard> try_acquire(Timeout timeout = {}) {
+        return detail::try_acquire(Functions::acquire(), this->capi(), timeout);
     }
 
     /** Starts acquire(). */
@@ -161,8 +185,7 @@ public:
 
     /** Starts try_acquire() with a timeout. */
     template <class Done> auto try_acquire_async(Timeout timeout, Done &&done) {
-        return this->template start<std::optional<Guard>>(std::forward<Done>(done), Functions::try_acquire_async(),
-                                                          timeout);
+        return start_try(std::forward<Done>(done), Functions::acquire_async(), this->capi(), timeout);
     }
 
 #if defined(__cpp_lib_jthread)
@@ -189,11 +212,13 @@ public:
                         "already locked by this thread; only a ReentrantMutex can be locked again");
         }
         LockBackoff::of_this_thread().before_waiting_for(guards_.get());
+        const ThreadOwner owner(ThreadOwner::named);
         keep(acquire());
     }
 
     /** Acquires the lock for this thread if it is free, and returns whether it was. */
     [[nodiscard]] bool try_lock() {
+        const ThreadOwner owner(ThreadOwner::named);
         const bool locked = !would_deadlock_itself() && keep(try_acquire());
         if (!locked) LockBackoff::of_this_thread().lock_refused(guards_.get());
         return locked;
@@ -201,6 +226,7 @@ public:
 
     /** Acquires the lock for this thread, and returns false if the duration passes first. */
     template <class Rep, class Period> bool try_lock_for(const std::chrono::duration<Rep, Period> &duration) {
+        const ThreadOwner owner(ThreadOwner::named);
         return !would_deadlock_itself() && keep(unless_timeout([&] { return acquire(duration); }));
     }
 

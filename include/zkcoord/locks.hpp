@@ -64,7 +64,10 @@ public:
     MutexOptions() : Settings(zkcoord_mutex_options_new()) {}
     MutexOptions(Scheme scheme) : MutexOptions() { this->scheme(scheme); }
 
-    /** Sets the library whose node names the lock writes. Default Scheme::curator. */
+    /**
+     * Sets the library whose node names the lock writes. By default they are Curator's, and an acquire that meets a node of kazoo
+     * throws Status::invalid_argument.
+     */
     MutexOptions &scheme(Scheme scheme) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_mutex_options_set_scheme, scheme == Scheme::kazoo ? "kazoo" : "curator");
     }
@@ -89,8 +92,8 @@ public:
 
     /**
      * Sets the owner that acquires the lock, in place of the calling thread: a task, a coroutine or a request, by a number
-     * greater than 0 that is unique in the process. Owners exclude each other, also on one thread. With
-     * ZKCOORD_OWNER_EACH_CALL, every call is a new owner. See zkcoord_mutex_options_set_owner().
+     * greater than 0 that is unique in the process. Owners exclude each other, also on one thread. See
+     * zkcoord_mutex_options_set_owner().
      */
     MutexOptions &owner(std::int64_t owner) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_mutex_options_set_owner, owner);
@@ -150,8 +153,6 @@ struct MutexFunctions {
     static constexpr bool is_reentrant = false;
     static auto acquire() { return zkcoord_mutex_acquire_with_options; }
     static auto acquire_async() { return zkcoord_mutex_acquire_with_options_async; }
-    static auto try_acquire() { return zkcoord_mutex_try_acquire_for; }
-    static auto try_acquire_async() { return zkcoord_mutex_try_acquire_for_async; }
     static auto inspect() { return zkcoord_mutex_inspect; }
     static auto inspect_async() { return zkcoord_mutex_inspect_async; }
     static auto stats() { return zkcoord_mutex_stats; }
@@ -163,8 +164,6 @@ struct ReentrantMutexFunctions {
     static constexpr bool is_reentrant = true;
     static auto acquire() { return zkcoord_reentrant_mutex_acquire_with_options; }
     static auto acquire_async() { return zkcoord_reentrant_mutex_acquire_with_options_async; }
-    static auto try_acquire() { return zkcoord_reentrant_mutex_try_acquire_for; }
-    static auto try_acquire_async() { return zkcoord_reentrant_mutex_try_acquire_for_async; }
     static auto inspect() { return zkcoord_reentrant_mutex_inspect; }
     static auto inspect_async() { return zkcoord_reentrant_mutex_inspect_async; }
     static auto stats() { return zkcoord_reentrant_mutex_stats; }
@@ -176,8 +175,6 @@ struct MultiMutexFunctions {
     static constexpr bool is_reentrant = false;
     static auto acquire() { return zkcoord_multi_mutex_acquire_with_options; }
     static auto acquire_async() { return zkcoord_multi_mutex_acquire_with_options_async; }
-    static auto try_acquire() { return zkcoord_multi_mutex_try_acquire_for; }
-    static auto try_acquire_async() { return zkcoord_multi_mutex_try_acquire_for_async; }
     static auto stats() { return zkcoord_multi_mutex_stats; }
 };
 
@@ -190,7 +187,7 @@ struct MultiMutexFunctions {
  *     Guard acquire(Timeout timeout = {});                        // waits until the lock is held
  *     Guard acquire(Timeout timeout, const AcquireOptions &options);
  *     Guard acquire(std::stop_token stop, Timeout timeout = {});  // C++20, also with options
- *     std::optional<Guard> try_acquire(Timeout timeout = {});     // acquires the lock if it is free
+ *     Maybe<Guard> try_acquire(Timeout timeout = {});             // acquires the lock if it is free
  *     Queue inspect(Timeout timeout = {}) const;                  // reads its queue
  *     WaitStats stats() const;                                    // how long waits took
  *     auto acquire_async(Timeout timeout, Done &&done);           // also try_acquire_async(done), inspect_async(timeout, done)
@@ -218,8 +215,8 @@ private:
 /**
  * Several mutexes that are acquired as one: all or none. Its members are those of a Mutex without inspect().
  *
- * Its guard holds all of them, and is lost when one of them is lost. Its token is that of the first path in sorted order,
- * and fences what belongs to that path; Guard::tokens() has all. As a TimedLockable it is faster than a std::scoped_lock of
+ * Its guard holds all of them, and is lost when one of them is lost. Fence each resource with Guard::token_of() its
+ * own path. As a TimedLockable it is faster than a std::scoped_lock of
  * several mutexes.
  */
 class MultiMutex : public detail::Lock<detail::MultiMutexFunctions> {
@@ -231,9 +228,12 @@ private:
  * A read/write lock: any number of readers, or one writer, granted in order of arrival. It is a SharedTimedLockable, as
  * std::shared_timed_mutex is.
  *
- * The thread that acquires a side owns it, and acquires it again at once. While it holds the write side, it may also acquire
- * the read side and then release the write side: no other client writes in between. While it holds only the read side,
- * acquiring the write side throws Status::would_deadlock. For other owners and acquire_async() see ReentrantMutex.
+ * A Guard may go to another thread, so acquire() of the write side waits for all other guards, even those of its own thread.
+ * That of the read side joins a read lock that its thread has acquired.
+ *
+ * With lock() and lock_shared(), the thread is the owner. While it holds the write side, it may also lock the read side and then
+ * unlock the write side: no other client writes in between. While it holds only the read side, lock() throws
+ * Status::would_deadlock. MutexOptions::owner() gives guards an owner too.
  */
 class RwLock : public detail::Handle<zkcoord_rw_lock, zkcoord_rw_lock_free> {
 public:
@@ -284,8 +284,8 @@ public:
     }
 
     /** Acquires `permits` permits if they are free and no other contender waits. The timeout is that of Mutex::try_acquire(). */
-    [[nodiscard]] std::optional<Guard> try_acquire(std::int64_t permits = 1, Timeout timeout = {}) {
-        return result<std::optional<Guard>>(zkcoord_semaphore_try_acquire_for, permits, timeout);
+    Maybe<Guard> try_acquire(std::int64_t permits = 1, Timeout timeout = {}) {
+        return detail::try_acquire(zkcoord_semaphore_acquire_with_options, capi(), permits, timeout);
     }
 
     /** Starts acquire(). */
@@ -307,8 +307,8 @@ public:
 
     /** Starts try_acquire() with a timeout. */
     template <class Done> auto try_acquire_async(std::int64_t permits, Timeout timeout, Done &&done) {
-        return start<std::optional<Guard>>(std::forward<Done>(done), zkcoord_semaphore_try_acquire_for_async, permits,
-                                           timeout);
+        return detail::start_try(std::forward<Done>(done), zkcoord_semaphore_acquire_with_options_async, capi(),
+                                 permits, timeout);
     }
 
     /** Reads the holders of permits, one entry for each permit, and after them the clients that wait. */

@@ -148,8 +148,9 @@ template <> struct FromC<JobStatus> {
  */
 class [[nodiscard]] Turn : public detail::AsyncHandle<zkcoord_turn, zkcoord_turn_free> {
 public:
-    /** Returns whether it is the caller's turn. */
-    explicit operator bool() const noexcept { return guard_.has_value(); }
+    /** Returns whether it is the caller's turn. A temporary cannot be tested, because its turn ends at once. */
+    explicit operator bool() const & noexcept { return guard_.has_value(); }
+    explicit operator bool() const && = delete;
 
     /**
      * Returns the guard of the job's lock, with the fencing token. The job must stop when it is lost. Throws

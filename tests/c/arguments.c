@@ -22,7 +22,7 @@ static void bad_numbers_and_names(void) {
         CHECK(no_semaphore == NULL && message_has("permits "));
         EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_acquire(semaphore, invalid[i], 0, &held, &err));
         CHECK(held == NULL && message_has("permits "));
-        EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_try_acquire(semaphore, invalid[i], &held, &err));
+        EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_acquire(semaphore, invalid[i], 0, &held, &err));
     }
     EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_acquire(semaphore, 4, -1, &held, &err)); /* of 3 */
     CHECK(message_has("permits \"4\"") || message_has("permits 4"));
@@ -221,8 +221,8 @@ static void bad_rate_limiters(void) {
         EXPECT(INVALID_ARGUMENT, zkcoord_rate_limiter_acquire(limiter, permits[i], -1, &err));
         CHECK(message_has("permits "));
         flag = true;
-        EXPECT(INVALID_ARGUMENT, zkcoord_rate_limiter_try_acquire(limiter, permits[i], &flag, &err));
-        CHECK(!flag && message_has("permits "));
+        EXPECT(INVALID_ARGUMENT, zkcoord_rate_limiter_acquire(limiter, permits[i], 0, &err));
+        CHECK(message_has("permits "));
     }
     zkcoord_rate_limiter_free(limiter);
 }

@@ -247,7 +247,7 @@ static void asynchronous_acquires_exclude_each_other(void) {
     CHECK(zkcoord_guard_token(task.object) == zkcoord_guard_token(again.object));
     CHECK(zkcoord_set_thread_owner(0) == 7);
     zkcoord_guard *none = NULL;
-    OK(zkcoord_mutex_try_acquire(writing, &none, &err));
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(writing, 0, &none, &err));
     CHECK(none == NULL);
     zkcoord_guard_free(task.object);
     zkcoord_guard_free(again.object);

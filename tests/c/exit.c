@@ -112,7 +112,7 @@ static int end_a_child(void) {
     MUST(waitpid(child, &status, 0) == child && status == 0);
     pause_ms(100); /* time for a message that the child must not have sent */
     zkcoord_guard *none = NULL;
-    MUST(!zkcoord_mutex_try_acquire(mutex, &none, NULL) && none == NULL);
+    MUST(zkcoord_mutex_acquire(mutex, 0, &none, NULL) == ZKCOORD_STATUS_TIMEOUT && none == NULL);
     MUST(zkcoord_guard_is_held(guard));
     return 0;
 }

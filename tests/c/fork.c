@@ -32,7 +32,7 @@ static void check_parent_is_unaffected(void) {
     zkcoord_guard *none = guard;
     OK(zkcoord_guard_check(guard, &err));
     CHECK(zkcoord_load_turn_is_held(turn));
-    OK(zkcoord_mutex_try_acquire(theirs, &none, &err));
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(theirs, 0, &none, &err));
     CHECK(none == NULL);
     int64_t value = 0;
     OK(zkcoord_counter_increment(counter, TIMEOUT_MS, &value, &err));
@@ -53,7 +53,7 @@ static void use_everything(void) {
     EXPECT(FORKED, zkcoord_client_session_timeout(client, &number, &err));
     EXPECT(FORKED, zkcoord_mutex_acquire(mutex, -1, &none, &err));
     CHECK(none == NULL);
-    EXPECT(FORKED, zkcoord_mutex_try_acquire(mutex, &none, &err));
+    EXPECT(FORKED, zkcoord_mutex_acquire(mutex, 0, &none, &err));
     EXPECT(FORKED, zkcoord_counter_add(counter, 1, -1, &number, &err));
     EXPECT(FORKED, zkcoord_counter_increment(counter, -1, &number, &err));
     EXPECT(FORKED, zkcoord_counter_decrement(counter, 0, &number, &err));
@@ -71,7 +71,7 @@ static void use_everything(void) {
     EXPECT(FORKED, zkcoord_counter_watch_new(counter, &no_watch, &err));
     EXPECT(FORKED, zkcoord_counter_watch_next(watch, -1, &number, &err));
     EXPECT(FORKED, zkcoord_reentrant_mutex_acquire(reentrant, -1, &none, &err));
-    EXPECT(FORKED, zkcoord_reentrant_mutex_try_acquire(reentrant, &none, &err));
+    EXPECT(FORKED, zkcoord_reentrant_mutex_acquire(reentrant, 0, &none, &err));
     zkcoord_striped_counter *no_striped = NULL;
     zkcoord_window_counter *no_window = NULL;
     zkcoord_rate_limiter *no_limiter = NULL;
@@ -84,7 +84,7 @@ static void use_everything(void) {
     EXPECT(FORKED, zkcoord_window_counter_count(window, -1, &number, &err));
     EXPECT(FORKED, zkcoord_rate_limiter_new(client, "/new", 3, 1000, &no_limiter, &err));
     EXPECT(FORKED, zkcoord_rate_limiter_acquire(limiter, 1, -1, &err));
-    EXPECT(FORKED, zkcoord_rate_limiter_try_acquire(limiter, 1, &flag, &err));
+    EXPECT(FORKED, zkcoord_rate_limiter_acquire(limiter, 1, 0, &err));
     zkcoord_miss_guard *no_miss_guard = NULL;
     zkcoord_load_turn *no_turn = NULL;
     EXPECT(FORKED, zkcoord_miss_guard_new(client, "/new", &no_miss_guard, &err));
@@ -96,9 +96,9 @@ static void use_everything(void) {
     EXPECT(FORKED, zkcoord_rw_lock_read(rw_lock, &made, &err));
     EXPECT(FORKED, zkcoord_rw_lock_write(rw_lock, &made, &err));
     EXPECT(FORKED, zkcoord_multi_mutex_acquire(multi, -1, &none, &err));
-    EXPECT(FORKED, zkcoord_multi_mutex_try_acquire(multi, &none, &err));
+    EXPECT(FORKED, zkcoord_multi_mutex_acquire(multi, 0, &none, &err));
     EXPECT(FORKED, zkcoord_semaphore_acquire(semaphore, 1, -1, &none, &err));
-    EXPECT(FORKED, zkcoord_semaphore_try_acquire(semaphore, 1, &none, &err));
+    EXPECT(FORKED, zkcoord_semaphore_acquire(semaphore, 1, 0, &none, &err));
     zkcoord_queue *queue = NULL;
     zkcoord_stats *stats = NULL;
     EXPECT(FORKED, zkcoord_mutex_inspect(mutex, -1, &queue, &err));
@@ -151,7 +151,7 @@ static void connect_again(void) {
     zkcoord_mutex *same = new_mutex(own, "/fork"), *other = new_mutex(own, "/fork-child");
     zkcoord_counter *numbers = new_counter(own, "/fork-child-counter");
     zkcoord_guard *taken = guard;
-    OK(zkcoord_mutex_try_acquire(same, &taken, &err));
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(same, 0, &taken, &err));
     CHECK(taken == NULL); /* the parent holds it */
     zkcoord_guard *held = acquire(other);
     int64_t value = 0;

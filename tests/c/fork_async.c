@@ -37,16 +37,11 @@ static void start_everything(void) {
     REFUSED(zkcoord_client_request_revoke_async, on_bool, client, "/fork/lock-0000000001", -1);
     REFUSED(zkcoord_client_close_async, on_done, client, -1);
     REFUSED(zkcoord_mutex_acquire_async, on_guard, mutex, -1);
-    REFUSED(zkcoord_mutex_try_acquire_async, on_guard, mutex);
     REFUSED(zkcoord_mutex_inspect_async, on_queue, mutex, -1);
-    REFUSED(zkcoord_mutex_try_acquire_for_async, on_guard, mutex, 1000);
     REFUSED(zkcoord_reentrant_mutex_acquire_async, on_guard, reentrant, -1);
-    REFUSED(zkcoord_reentrant_mutex_try_acquire_async, on_guard, reentrant);
     REFUSED(zkcoord_reentrant_mutex_inspect_async, on_queue, reentrant, -1);
     REFUSED(zkcoord_multi_mutex_acquire_async, on_guard, multi, -1);
-    REFUSED(zkcoord_multi_mutex_try_acquire_async, on_guard, multi);
     REFUSED(zkcoord_semaphore_acquire_async, on_guard, semaphore, 1, -1);
-    REFUSED(zkcoord_semaphore_try_acquire_async, on_guard, semaphore, 1);
     REFUSED(zkcoord_guard_set_data_async, on_done, guard, "/fork", NULL, 0, -1, -1);
     REFUSED(zkcoord_guard_create_async, on_done, guard, "/fork", NULL, 0, -1);
     REFUSED(zkcoord_guard_delete_async, on_done, guard, "/fork", -1, -1);
@@ -67,7 +62,6 @@ static void start_everything(void) {
     REFUSED(zkcoord_window_counter_add_async, on_int64, window, 1, -1);
     REFUSED(zkcoord_window_counter_count_async, on_int64, window, -1);
     REFUSED(zkcoord_rate_limiter_acquire_async, on_done, limiter, 1, -1);
-    REFUSED(zkcoord_rate_limiter_try_acquire_async, on_bool, limiter, 1);
     REFUSED(zkcoord_miss_guard_begin_async, on_turn, misses, NULL, 0, -1);
     REFUSED(zkcoord_miss_guard_forget_async, on_done, misses, NULL, 0, -1);
     REFUSED(zkcoord_load_turn_found_async, on_done, turn, -1);

@@ -24,7 +24,7 @@ static zkcoord_multi_mutex *new_multi(zkcoord_client *client, const char *const 
 
 static bool is_free(zkcoord_mutex *mutex) {
     zkcoord_guard *guard = NULL;
-    OK(zkcoord_mutex_try_acquire(mutex, &guard, &err));
+    CHECK(zkcoord_mutex_acquire(mutex, 0, &guard, NULL) <= ZKCOORD_STATUS_TIMEOUT);
     bool was_free = guard != NULL;
     if (was_free) OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     zkcoord_guard_free(guard);
@@ -100,7 +100,7 @@ static void a_multi_mutex_acquires_all_or_none(void) {
     CHECK(zkcoord_guard_token_at(both, 2) == 0 && zkcoord_guard_node_at(both, 2) == NULL);
     CHECK(!is_free(first) && !is_free(second));
     none = both;
-    OK(zkcoord_multi_mutex_try_acquire(theirs, &none, &err));
+    EXPECT(TIMEOUT, zkcoord_multi_mutex_acquire(theirs, 0, &none, &err));
     CHECK(none == NULL);
     OK(zkcoord_guard_release(both, TIMEOUT_MS, &err));
     zkcoord_guard_free(both);
@@ -133,7 +133,7 @@ static void a_multi_mutex_writes_kazoos_names(void) {
     OK(zkcoord_mutex_options_set_scheme(options, "kazoo", &err));
     OK(zkcoord_multi_mutex_new_with_options(one, paths, 1, options, &multi, &err));
     zkcoord_mutex_options_free(options);
-    OK(zkcoord_multi_mutex_try_acquire(multi, &guard, &err));
+    OK(zkcoord_multi_mutex_acquire(multi, 0, &guard, &err));
     CHECK(guard != NULL && strstr(zkcoord_guard_node(guard), "__lock__") != NULL);
     zkcoord_guard_free(guard);
     zkcoord_multi_mutex_free(multi);
@@ -179,7 +179,7 @@ static void permits_are_counted(void) {
     zkcoord_semaphore *mine = new_semaphore(one, "/permits", 3), *theirs = new_semaphore(two, "/permits", 3);
     zkcoord_guard *two_of_them = NULL, *last = NULL, *none = NULL;
     OK(zkcoord_semaphore_acquire(mine, 2, TIMEOUT_MS, &two_of_them, &err));
-    OK(zkcoord_semaphore_try_acquire(theirs, 2, &none, &err));
+    EXPECT(TIMEOUT, zkcoord_semaphore_acquire(theirs, 2, 0, &none, &err));
     CHECK(none == NULL);
     EXPECT(TIMEOUT, zkcoord_semaphore_acquire(theirs, 2, 500, &none, &err));
     CHECK(none == NULL && message_has("2 of 3 permits of /permits"));
@@ -187,7 +187,7 @@ static void permits_are_counted(void) {
     CHECK(zkcoord_guard_token(last) > zkcoord_guard_token(two_of_them));
     EVENTUALLY(all_permits_are_held(mine));
     zkcoord_semaphore *other = new_semaphore(one, "/permits", 4);
-    EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_try_acquire_for(other, 1, TIMEOUT_MS, &none, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_acquire(other, 1, TIMEOUT_MS, &none, &err));
     CHECK(none == NULL && message_has("has 3 permits"));
     zkcoord_semaphore_free(other);
     CHECK(observe("count", "/permits/leases", "") == 3);

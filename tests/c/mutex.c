@@ -28,16 +28,16 @@ static void clients_exclude_each_other(void) {
     zkcoord_mutex *mine = new_mutex(one, "/exclude"), *theirs = new_mutex(two, "/exclude");
     zkcoord_mutex *elsewhere = new_mutex(two, "/exclude-not");
     zkcoord_guard *guard = acquire(mine), *other = guard;
-    OK(zkcoord_mutex_try_acquire(theirs, &other, &err));
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(theirs, 0, &other, &err));
     CHECK(other == NULL);
-    OK(zkcoord_mutex_try_acquire(mine, &other, &err)); /* not reentrant */
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(mine, 0, &other, &err)); /* not reentrant */
     CHECK(other == NULL);
-    OK(zkcoord_mutex_try_acquire(elsewhere, &other, &err));
+    OK(zkcoord_mutex_acquire(elsewhere, 0, &other, &err));
     CHECK(other != NULL);
     zkcoord_guard_free(other);
 
     OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
-    OK(zkcoord_mutex_try_acquire(theirs, &other, &err));
+    OK(zkcoord_mutex_acquire(theirs, 0, &other, &err));
     CHECK(other != NULL && zkcoord_guard_token(other) > zkcoord_guard_token(guard));
     zkcoord_guard_free(guard);
     zkcoord_guard_free(other);

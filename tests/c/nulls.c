@@ -210,12 +210,10 @@ static void null_for_a_mutex(void) {
     REFUSED("out", zkcoord_mutex_new_with_options, client, "/m", mutex_options, NULL);
     OK(zkcoord_mutex_new_with_options(client, "/m", NULL, &out, &err));
     zkcoord_mutex_free(out);
+    REFUSED("options", zkcoord_acquire_options_set_only_if_free, NULL, true);
+    REFUSED("guard", zkcoord_guard_token_of, NULL, "/lock", &(uint64_t){0});
     REFUSED("mutex", zkcoord_mutex_acquire, NULL, 1000, &held);
     REFUSED("out", zkcoord_mutex_acquire, mutex, 1000, NULL);
-    REFUSED("mutex", zkcoord_mutex_try_acquire, NULL, &held);
-    REFUSED("out", zkcoord_mutex_try_acquire, mutex, NULL);
-    REFUSED("mutex", zkcoord_mutex_try_acquire_for, NULL, 1000, &held);
-    REFUSED("out", zkcoord_mutex_try_acquire_for, mutex, 1000, NULL);
     zkcoord_queue *queue = NULL;
     REFUSED("mutex", zkcoord_mutex_inspect, NULL, 1000, &queue);
     REFUSED("out", zkcoord_mutex_inspect, mutex, 1000, NULL);
@@ -240,10 +238,6 @@ static void null_for_a_reentrant_mutex(void) {
     zkcoord_reentrant_mutex_free(out);
     REFUSED("mutex", zkcoord_reentrant_mutex_acquire, NULL, 1000, &held);
     REFUSED("out", zkcoord_reentrant_mutex_acquire, reentrant, 1000, NULL);
-    REFUSED("mutex", zkcoord_reentrant_mutex_try_acquire, NULL, &held);
-    REFUSED("out", zkcoord_reentrant_mutex_try_acquire, reentrant, NULL);
-    REFUSED("mutex", zkcoord_reentrant_mutex_try_acquire_for, NULL, 1000, &held);
-    REFUSED("out", zkcoord_reentrant_mutex_try_acquire_for, reentrant, 1000, NULL);
     REFUSED("mutex", zkcoord_reentrant_mutex_inspect, NULL, 1000, &queue);
     REFUSED("out", zkcoord_reentrant_mutex_inspect, reentrant, 1000, NULL);
     REFUSED("mutex", zkcoord_reentrant_mutex_stats, NULL, &stats);
@@ -286,10 +280,6 @@ static void null_for_a_multi_mutex(void) {
     zkcoord_multi_mutex_free(out);
     REFUSED("mutex", zkcoord_multi_mutex_acquire, NULL, 1000, &held);
     REFUSED("out", zkcoord_multi_mutex_acquire, multi, 1000, NULL);
-    REFUSED("mutex", zkcoord_multi_mutex_try_acquire, NULL, &held);
-    REFUSED("out", zkcoord_multi_mutex_try_acquire, multi, NULL);
-    REFUSED("mutex", zkcoord_multi_mutex_try_acquire_for, NULL, 1000, &held);
-    REFUSED("out", zkcoord_multi_mutex_try_acquire_for, multi, 1000, NULL);
     REFUSED("mutex", zkcoord_multi_mutex_stats, NULL, &stats);
     REFUSED("out", zkcoord_multi_mutex_stats, multi, NULL);
     zkcoord_multi_mutex_free(NULL);
@@ -306,10 +296,6 @@ static void null_for_a_semaphore(void) {
     REFUSED("client", zkcoord_semaphore_new_with_options, NULL, "/s", 3, NULL, &out);
     REFUSED("semaphore", zkcoord_semaphore_acquire, NULL, 1, 1000, &held);
     REFUSED("out", zkcoord_semaphore_acquire, semaphore, 1, 1000, NULL);
-    REFUSED("semaphore", zkcoord_semaphore_try_acquire, NULL, 1, &held);
-    REFUSED("out", zkcoord_semaphore_try_acquire, semaphore, 1, NULL);
-    REFUSED("semaphore", zkcoord_semaphore_try_acquire_for, NULL, 1, 1000, &held);
-    REFUSED("out", zkcoord_semaphore_try_acquire_for, semaphore, 1, 1000, NULL);
     REFUSED("semaphore", zkcoord_semaphore_inspect, NULL, 1000, &queue);
     REFUSED("out", zkcoord_semaphore_inspect, semaphore, 1000, NULL);
     REFUSED("semaphore", zkcoord_semaphore_stats, NULL, &stats);
@@ -494,10 +480,6 @@ static void null_for_a_rate_limiter(void) {
     REFUSED("out", zkcoord_rate_limiter_new_with_options, client, "/limit", 3, 1000, NULL, NULL);
     OK(zkcoord_rate_limiter_new_with_options(client, "/limit", 3, 1000, NULL, &limiter, &err));
     REFUSED("limiter", zkcoord_rate_limiter_acquire, NULL, 1, 1000);
-    REFUSED("limiter", zkcoord_rate_limiter_try_acquire, NULL, 1, &flag);
-    REFUSED("out", zkcoord_rate_limiter_try_acquire, limiter, 1, NULL);
-    REFUSED("limiter", zkcoord_rate_limiter_try_acquire_for, NULL, 1, 1000, &flag);
-    REFUSED("out", zkcoord_rate_limiter_try_acquire_for, limiter, 1, 1000, NULL);
     zkcoord_decision *decision = NULL;
     REFUSED("limiter", zkcoord_rate_limiter_check, NULL, 1, 1000, &decision);
     REFUSED("out", zkcoord_rate_limiter_check, limiter, 1, 1000, NULL);

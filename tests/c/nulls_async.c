@@ -63,23 +63,15 @@ static void null_for_a_client(void) {
 
 static void null_for_locks(void) {
     OBJECT_AND_DONE("mutex", mutex, zkcoord_mutex_acquire_async, on_guard, 1000);
-    OBJECT_AND_DONE_ONLY("mutex", mutex, zkcoord_mutex_try_acquire_async, on_guard);
-    OBJECT_AND_DONE("mutex", mutex, zkcoord_mutex_try_acquire_for_async, on_guard, 1000);
     OBJECT_AND_DONE("mutex", mutex, zkcoord_mutex_inspect_async, on_queue, 1000);
     OBJECT_AND_DONE("mutex", reentrant, zkcoord_reentrant_mutex_acquire_async, on_guard, 1000);
-    OBJECT_AND_DONE_ONLY("mutex", reentrant, zkcoord_reentrant_mutex_try_acquire_async, on_guard);
-    OBJECT_AND_DONE("mutex", reentrant, zkcoord_reentrant_mutex_try_acquire_for_async, on_guard, 1000);
     OBJECT_AND_DONE("mutex", reentrant, zkcoord_reentrant_mutex_inspect_async, on_queue, 1000);
     OBJECT_AND_DONE("mutex", multi, zkcoord_multi_mutex_acquire_async, on_guard, 1000);
-    OBJECT_AND_DONE_ONLY("mutex", multi, zkcoord_multi_mutex_try_acquire_async, on_guard);
-    OBJECT_AND_DONE("mutex", multi, zkcoord_multi_mutex_try_acquire_for_async, on_guard, 1000);
     OBJECT_AND_DONE("semaphore", semaphore, zkcoord_semaphore_acquire_async, on_guard, 1, 1000);
     OBJECT_AND_DONE("mutex", mutex, zkcoord_mutex_acquire_with_options_async, on_guard, 1000, NULL);
     OBJECT_AND_DONE("mutex", reentrant, zkcoord_reentrant_mutex_acquire_with_options_async, on_guard, 1000, NULL);
     OBJECT_AND_DONE("mutex", multi, zkcoord_multi_mutex_acquire_with_options_async, on_guard, 1000, NULL);
     OBJECT_AND_DONE("semaphore", semaphore, zkcoord_semaphore_acquire_with_options_async, on_guard, 1, 1000, NULL);
-    OBJECT_AND_DONE("semaphore", semaphore, zkcoord_semaphore_try_acquire_async, on_guard, 1);
-    OBJECT_AND_DONE("semaphore", semaphore, zkcoord_semaphore_try_acquire_for_async, on_guard, 1, 1000);
     OBJECT_AND_DONE("semaphore", semaphore, zkcoord_semaphore_inspect_async, on_queue, 1000);
 }
 
@@ -127,8 +119,6 @@ static void null_for_counters(void) {
 static void null_for_limits(void) {
     const uint8_t key[] = {1};
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_acquire_async, on_done, 1, 1000);
-    OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_try_acquire_async, on_bool, 1);
-    OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_try_acquire_for_async, on_bool, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_check_async, on_decision, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_peek_async, on_decision, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_refund_async, on_done, 1, 1000);

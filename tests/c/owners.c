@@ -18,7 +18,7 @@ static zkcoord_guard *acquire_reentrant(zkcoord_reentrant_mutex *mutex) {
 /* Tries to acquire the lock on another thread, and returns the guard. */
 static void *try_acquire_in_thread(void *mutex) {
     zkcoord_guard *guard = NULL;
-    zkcoord_reentrant_mutex_try_acquire(mutex, &guard, NULL);
+    CHECK(zkcoord_reentrant_mutex_acquire(mutex, 0, &guard, NULL) == ZKCOORD_STATUS_TIMEOUT);
     return guard;
 }
 
@@ -43,7 +43,7 @@ static void an_owner_acquires_again_at_once(void) {
     CHECK(zkcoord_guard_token(inner) == zkcoord_guard_token(outer));
     CHECK(strcmp(zkcoord_guard_node(inner), zkcoord_guard_node(outer)) == 0);
     CHECK(observe("count", "/again", "") == 1);
-    OK(zkcoord_reentrant_mutex_try_acquire(theirs, &other, &err)); /* this thread, but another client */
+    EXPECT(TIMEOUT, zkcoord_reentrant_mutex_acquire(theirs, 0, &other, &err)); /* this thread, but another client */
     CHECK(other == NULL);
     CHECK(on_another_thread(try_acquire_in_thread, mine) == NULL);
     OK(zkcoord_guard_release(outer, TIMEOUT_MS, &err));
@@ -95,9 +95,9 @@ static void a_thread_that_would_wait_for_itself_is_refused(void) {
     EXPECT(WOULD_DEADLOCK, zkcoord_mutex_acquire(plain, -1, &none, &err));
     CHECK(none == NULL && message_has("/itself") && message_has("reentrant"));
     EXPECT(WOULD_DEADLOCK, zkcoord_multi_mutex_acquire(multi, -1, &none, &err));
-    OK(zkcoord_mutex_try_acquire(plain, &none, &err));
+    EXPECT(WOULD_DEADLOCK, zkcoord_mutex_acquire(plain, 0, &none, &err));
     CHECK(none == NULL);
-    OK(zkcoord_multi_mutex_try_acquire(multi, &none, &err));
+    EXPECT(WOULD_DEADLOCK, zkcoord_multi_mutex_acquire(multi, 0, &none, &err));
     CHECK(none == NULL && zkcoord_guard_is_held(held));
     zkcoord_guard_free(held);
     held = acquire(plain); /* a mutex has no owner, so the thread waits */
@@ -117,6 +117,7 @@ static zkcoord_mutex *side(zkcoord_status (*of)(const zkcoord_rw_lock *, zkcoord
 }
 
 static void a_writer_can_downgrade_to_reading(void) {
+    zkcoord_set_thread_owner(-1);
     zkcoord_rw_lock *mine = NULL, *theirs = NULL;
     OK(zkcoord_rw_lock_new(one, "/over", &mine, &err));
     OK(zkcoord_rw_lock_new(two, "/over", &theirs, &err));
@@ -131,7 +132,7 @@ static void a_writer_can_downgrade_to_reading(void) {
     CHECK(zkcoord_guard_is_held(reading));
     EXPECT(WOULD_DEADLOCK, zkcoord_mutex_acquire(write, -1, &none, &err)); /* there is no way back */
     CHECK(none == NULL && message_has("/over"));
-    OK(zkcoord_mutex_try_acquire(their_write, &none, &err));
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(their_write, 0, &none, &err));
     CHECK(none == NULL);
     zkcoord_guard *reading_too = acquire(their_read);
     zkcoord_guard_free(reading_too);
@@ -145,6 +146,7 @@ static void a_writer_can_downgrade_to_reading(void) {
     zkcoord_mutex_free(their_write);
     zkcoord_rw_lock_free(theirs);
     zkcoord_rw_lock_free(mine);
+    zkcoord_set_thread_owner(0);
 }
 
 enum { ROUNDS = 100 };

@@ -19,9 +19,9 @@ static zkcoord_rate_limiter *new_limiter_of(const char *path, int64_t permits, i
 }
 
 static bool try_acquire(zkcoord_rate_limiter *limiter, int64_t permits) {
-    bool granted = false;
-    OK(zkcoord_rate_limiter_try_acquire(limiter, permits, &granted, &err));
-    return granted;
+    zkcoord_status status = zkcoord_rate_limiter_acquire(limiter, permits, 0, NULL);
+    CHECK(status == ZKCOORD_STATUS_OK || status == ZKCOORD_STATUS_TIMEOUT);
+    return status == ZKCOORD_STATUS_OK;
 }
 
 static void permits_are_for_all_clients_together(void) {

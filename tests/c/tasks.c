@@ -16,37 +16,31 @@ static zkcoord_client *patient_client(void) {
     return client;
 }
 
-static void each_call_waits_for_the_others(void) {
+static void a_lock_without_an_owner_is_shared_only_by_readers(void) {
     zkcoord_client *client = new_client();
-    zkcoord_mutex_options *options = zkcoord_mutex_options_new();
     zkcoord_rw_lock *lock;
     zkcoord_mutex *sides[2];
-    zkcoord_reentrant_mutex *reentrant;
-    zkcoord_election *election;
     zkcoord_guard *first, *second;
-    OK(zkcoord_mutex_options_set_owner(options, ZKCOORD_OWNER_EACH_CALL, &err));
-    OK(zkcoord_rw_lock_new_with_options(client, "/rw", options, &lock, &err));
+    OK(zkcoord_rw_lock_new(client, "/rw", &lock, &err));
     OK(zkcoord_rw_lock_read(lock, &sides[0], &err));
     OK(zkcoord_rw_lock_write(lock, &sides[1], &err));
-    for (int side = 0; side < 2; side++) {
-        first = acquire(sides[side]);
-        EXPECT(TIMEOUT, zkcoord_mutex_acquire(sides[1], 100, &second, &err));
+    for (int held = 0; held < 2; held++) {
+        first = acquire(sides[held]);
+        for (int wanted = 0; wanted < 2; wanted++) {
+            if (held + wanted == 0) {
+                second = acquire(sides[wanted]);
+                CHECK(strcmp(zkcoord_guard_node(first), zkcoord_guard_node(second)) == 0);
+                zkcoord_guard_free(second);
+            } else {
+                EXPECT(TIMEOUT, zkcoord_mutex_acquire(sides[wanted], 1000, &second, &err));
+                CHECK(message_has("the calling thread or task has acquired it itself"));
+            }
+        }
         zkcoord_guard_free(first);
-        zkcoord_mutex_free(sides[side]);
     }
-    zkcoord_set_thread_owner(WORKER); /* the options take precedence */
-    OK(zkcoord_reentrant_mutex_new_with_options(client, "/reentrant", options, &reentrant, &err));
-    OK(zkcoord_reentrant_mutex_acquire(reentrant, TIMEOUT_MS, &first, &err));
-    EXPECT(TIMEOUT, zkcoord_reentrant_mutex_acquire(reentrant, 100, &second, &err));
-    zkcoord_guard_free(first);
-    OK(zkcoord_election_new_with_options(client, "/election", options, &election, &err));
-    OK(zkcoord_election_campaign(election, TIMEOUT_MS, NULL, &first, &err));
-    EXPECT(TIMEOUT, zkcoord_election_campaign(election, 100, NULL, &second, &err));
-    zkcoord_guard_free(first);
-    zkcoord_election_free(election);
-    zkcoord_reentrant_mutex_free(reentrant);
+    zkcoord_mutex_free(sides[0]);
+    zkcoord_mutex_free(sides[1]);
     zkcoord_rw_lock_free(lock);
-    zkcoord_mutex_options_free(options);
     zkcoord_client_free(client);
 }
 
@@ -167,7 +161,7 @@ int main(void) {
     pid_t kit = start_kit();
     atexit(shut_down_at_exit);
     start_own_server(server);
-    RUN(each_call_waits_for_the_others);
+    RUN(a_lock_without_an_owner_is_shared_only_by_readers);
     RUN(a_close_waits_for_another_task_of_its_thread);
     RUN(a_task_that_has_moved_does_not_wait_for_itself);
     RUN(the_scheduler_does_not_wait_for_its_own_tasks);

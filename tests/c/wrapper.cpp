@@ -14,6 +14,17 @@ using zkcoord::Client;
 using zkcoord::Status;
 
 static_assert(std::is_nothrow_move_constructible_v<zkcoord::Guard> && !std::is_copy_constructible_v<zkcoord::Guard>);
+// A temporary releases its lock at once, so it cannot be tested, and has no token.
+template <class T, class = void> constexpr bool has_token = false;
+template <class T> constexpr bool has_token<T, std::void_t<decltype(std::declval<T>().token())>> = true;
+template <class T>
+constexpr bool needs_a_name = std::is_constructible_v<bool, T &> && !std::is_constructible_v<bool, T>;
+static_assert(has_token<zkcoord::Guard &> && !has_token<zkcoord::Guard>);
+static_assert(needs_a_name<decltype(std::declval<zkcoord::Mutex>().try_acquire())> && needs_a_name<zkcoord::Turn>);
+static_assert(needs_a_name<decltype(std::declval<zkcoord::Semaphore>().try_acquire())>);
+static_assert(needs_a_name<decltype(std::declval<zkcoord::MissGuard>().begin(""))>);
+static_assert(std::is_convertible_v<zkcoord::Maybe<zkcoord::Guard>, std::optional<zkcoord::Guard>>);
+
 static_assert(std::is_nothrow_move_constructible_v<Client> && !std::is_copy_constructible_v<Client>);
 static_assert(std::is_move_assignable_v<zkcoord::Mutex> && std::is_move_assignable_v<zkcoord::Counter>);
 static_assert(std::is_nothrow_move_constructible_v<zkcoord::RwLock> && std::is_move_assignable_v<zkcoord::Semaphore>);
@@ -36,7 +47,7 @@ static void a_guard_lives_for_its_scope() {
         token = guard.token();
         CHECK(token > 0 && guard.is_held() && guard.node().rfind("/scope/", 0) == 0);
         guard.check();
-        CHECK(!theirs.try_acquire());
+        CHECK(!named(theirs.try_acquire()));
         auto moved = std::move(guard);
         CHECK(moved.is_held() && moved.token() == token);
     }
@@ -240,7 +251,7 @@ static void an_owner_acquires_again_at_once() {
         auto outer = mine.acquire(30s), inner = mine.acquire(0s);
         CHECK(inner.token() == outer.token() && mine.inspect().contenders.size() == 1);
         outer.release();
-        CHECK(inner.is_held() && mine.try_acquire() && !theirs.try_acquire());
+        CHECK(inner.is_held() && named(mine.try_acquire()) && !named(theirs.try_acquire()));
         CHECK(throws(Status::would_deadlock, [&] { (void)client.mutex("/again").acquire(); }));
         CHECK(mine.stats().count() == 2);
     }
@@ -260,8 +271,8 @@ static void readers_share_and_a_writer_does_not() {
     auto mine = client.rw_lock("/rw"), theirs = other.rw_lock("/rw");
     {
         auto reading = mine.read().acquire(30s), reading_too = theirs.read().acquire(30s);
-        CHECK(!theirs.write().try_acquire());
-        CHECK(throws(Status::would_deadlock, [&] { (void)mine.write().acquire(); }));
+        CHECK(!named(theirs.write().try_acquire()));
+        CHECK(!named(mine.write().try_acquire()));
         reading_too.release();
         CHECK(throws(Status::timeout, [&] { (void)theirs.write().acquire(200ms); }));
         reading_too = theirs.read().acquire(30s);
@@ -278,6 +289,22 @@ static void readers_share_and_a_writer_does_not() {
     CHECK(theirs.read().try_lock_for(30s) && !theirs.write().try_lock());
     moved.read().unlock();
     theirs.read().unlock();
+}
+
+static void only_lock_makes_the_thread_the_owner_of_a_write_lock() {
+    auto lock = Client::connect(hosts).rw_lock("/unowned");
+    auto guard = lock.write().acquire(30s);
+    CHECK(throws(Status::timeout, [&] { (void)lock.write().acquire(0s); }) && !named(lock.read().try_acquire()));
+    CHECK(!lock.try_lock() && guard.token_of("/unowned") == guard.token());
+#if defined(__cpp_lib_jthread)
+    CHECK(throws(Status::timeout, [&] { (void)lock.write().acquire(std::stop_token(), 0s); }));
+#endif
+    guard.release();
+
+    std::unique_lock writing{lock};
+    std::shared_lock reading{lock};
+    writing.unlock();
+    CHECK(throws(Status::would_deadlock, [&] { lock.lock(); }));
 }
 
 static void a_mutex_is_handed_over() {
@@ -320,15 +347,15 @@ static void a_multi_mutex_acquires_all_or_none() {
     auto one = other.mutex("/multi-1");
     {
         auto guard = both.acquire(30s);
-        CHECK(guard.is_held() && guard.node().rfind("/multi-1/", 0) == 0 && !one.try_acquire());
+        CHECK(guard.is_held() && guard.node().rfind("/multi-1/", 0) == 0 && !named(one.try_acquire()));
         const auto tokens = guard.tokens();
         CHECK(tokens.size() == 2 && tokens[0].node == guard.node() && tokens[0].token == guard.token());
         CHECK(tokens[1].node.rfind("/multi-2/", 0) == 0 && tokens[1].token > tokens[0].token);
-        CHECK(!other.multi_mutex({"/multi-1", "/multi-2"}).try_acquire());
+        CHECK(!named(other.multi_mutex({"/multi-1", "/multi-2"}).try_acquire()));
         guard.release();
     }
     auto held = one.acquire(30s);
-    CHECK(!both.try_acquire() && throws(Status::timeout, [&] { (void)both.acquire(100ms); }));
+    CHECK(!named(both.try_acquire()) && throws(Status::timeout, [&] { (void)both.acquire(100ms); }));
     CHECK(both.stats().count() == 1 && both.stats().timeouts() == 1);
 }
 
@@ -336,9 +363,9 @@ static void permits_are_counted() {
     auto client = Client::connect(hosts), other = Client::connect(hosts);
     auto mine = client.semaphore("/permits", 2), theirs = other.semaphore("/permits", 2);
     auto first = mine.acquire();
-    CHECK(!theirs.try_acquire(2) && throws(Status::timeout, [&] { (void)theirs.acquire(2, 200ms); }));
+    CHECK(!named(theirs.try_acquire(2)) && throws(Status::timeout, [&] { (void)theirs.acquire(2, 200ms); }));
     auto second = theirs.try_acquire();
-    CHECK(second && second->token() > first.token() && !mine.try_acquire(1, 30s));
+    CHECK(second && second->token() > first.token() && !named(mine.try_acquire(1, 30s)));
     // A holder leaves the gate in the background.
     EVENTUALLY(theirs.inspect(30s).contenders.size() == 2);
     const auto queue = theirs.inspect(30s);
@@ -469,12 +496,12 @@ static void calls_in_a_child_are_refused() {
         bool good = throws(Status::forked, [&] { (void)mutex.acquire(); });
         good = good && throws(Status::forked, [&] { (void)guard.subscribe_lost([] {}); });
         { auto freed = std::move(guard); }
-        _exit(good && !Client::connect(hosts).mutex("/forked").try_acquire() ? 0 : 1);
+        _exit(good && !named(Client::connect(hosts).mutex("/forked").try_acquire()) ? 0 : 1);
     }
     int status = 0;
     CHECK(waitpid(child, &status, 0) == child && WIFEXITED(status) && WEXITSTATUS(status) == 0);
     guard.check();
-    CHECK(!Client::connect(hosts).mutex("/forked").try_acquire());
+    CHECK(!named(Client::connect(hosts).mutex("/forked").try_acquire()));
 }
 
 void throw_from_a_library();
@@ -536,6 +563,7 @@ int main() {
     RUN(schemes_determine_the_node_names);
     RUN(an_owner_acquires_again_at_once);
     RUN(readers_share_and_a_writer_does_not);
+    RUN(only_lock_makes_the_thread_the_owner_of_a_write_lock);
     RUN(a_mutex_is_handed_over);
     RUN(a_mutex_stays_with_its_client);
     RUN(a_multi_mutex_acquires_all_or_none);

@@ -19,3 +19,6 @@ template <class Body> static bool throws(zkcoord::Status status, Body body) {
         return error.status() == status && error.code() == status;
     }
 }
+
+/** Lets a check test a temporary guard or turn. */
+template <class T> T &named(T &&temporary) { return temporary; }

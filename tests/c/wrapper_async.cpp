@@ -59,7 +59,7 @@ static void futures_are_granted_in_the_order_of_the_calls() {
     std::vector<std::future<Guard>> calls;
     for (int i = 0; i < 12; i++) calls.push_back(mutex.acquire_async(30s, use_future));
     // A later call that had the lock would keep it, and this one would time out.
-    for (auto &call : calls) CHECK(call.get().is_held());
+    for (auto &call : calls) CHECK(named(call.get()).is_held());
 }
 
 static void a_cancelled_call_leaves_no_node() {
@@ -88,7 +88,7 @@ static void options_bound_the_queue_and_the_hold() {
     EVENTUALLY(position == 1);
     CHECK(throws(Status::timeout, [&] { (void)mutex.acquire({}, AcquireOptions().max_waiters(0)); }));
     hanging.max_hold(1ms);
-    CHECK(next.get().token() > hanging.token() && !hanging.is_held());
+    CHECK(named(next.get()).token() > hanging.token() && !hanging.is_held());
     CHECK(throws(Status::invalid_argument, [] { (void)AcquireOptions().subscribe_queued(nullptr); }));
 
     AcquireOptions refused;
@@ -151,7 +151,7 @@ static void every_waiting_call_has_an_asynchronous_one() {
         outer.release_async(30s, use_future).get();
     }
     auto both = client.multi_mutex({"/one", "/two"});
-    CHECK(both.acquire_async(30s, use_future).get().tokens().size() == 2);
+    CHECK(named(both.acquire_async(30s, use_future).get()).tokens().size() == 2);
     EVENTUALLY(both.try_acquire_async(use_future).get());
     auto semaphore = client.semaphore("/permits", 2);
     {
@@ -245,7 +245,7 @@ static void tasks_of_one_thread_exclude_each_other() {
     };
     auto one = owned_by(1), same = owned_by(1), two = owned_by(2);
     auto outer = one.write().acquire(30s), inner = same.write().acquire_async(30s, use_future).get();
-    CHECK(outer.token() == inner.token() && !two.write().try_acquire() && !lock.write().try_acquire());
+    CHECK(outer.token() == inner.token() && !named(two.write().try_acquire()) && !named(lock.write().try_acquire()));
 }
 
 // The callback uses a member, which is destroyed after the subscription.
@@ -326,7 +326,7 @@ static void a_thread_owns_what_it_acquires_with_a_stop_token() {
     auto mutex = Client::connect(hosts).reentrant_mutex("/stop-owner");
     const std::stop_source source;
     auto outer = mutex.acquire(source.get_token(), 30s), inner = mutex.acquire(30s);
-    CHECK(mutex.acquire(source.get_token(), 30s).token() == outer.token() && inner.token() == outer.token());
+    CHECK(named(mutex.acquire(source.get_token(), 30s)).token() == outer.token() && inner.token() == outer.token());
 }
 
 static void a_stop_request_ends_a_wait() {
@@ -350,7 +350,7 @@ static void a_stop_request_ends_a_wait() {
     auto granted = theirs.acquire(token, 30s);
     CHECK(granted.is_held());
     granted.release();
-    CHECK(theirs.acquire(granted.lost()).is_held());
+    CHECK(named(theirs.acquire(granted.lost())).is_held());
 }
 
 static void a_jthread_is_stopped_in_every_wait() {

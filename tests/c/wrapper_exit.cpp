@@ -54,7 +54,8 @@ static void static_objects_leave_no_locks() {
     for (int i = 1; i <= repetitions(10); i++) {
         alarm(120);
         CHECK(std::system((program + " run '" + hosts + "'").c_str()) == 0);
-        CHECK(mutex.acquire(30s).is_held() && other.acquire(30s).is_held());  // the session timeout is 60 s
+        CHECK(named(mutex.acquire(30s)).is_held() &&
+              named(other.acquire(30s)).is_held());  // the session timeout is 60 s
         CHECK(client.counter("/ends").get() == i);
     }
     zkcoord::shutdown(30s);

@@ -170,9 +170,9 @@ static void one_caller_loads_at_a_time() {
         turn->missed(30s);
         CHECK(!turn->is_held() && throws(Status::invalid_argument, [&] { turn->found(); }));
     }
-    theirs.begin("")->found();
-    CHECK(mine.begin("", 30s).has_value());
-    CHECK(theirs.begin("", 30s).has_value());
+    named(theirs.begin(""))->found();
+    CHECK(named(mine.begin("", 30s)).has_value());
+    CHECK(named(theirs.begin("", 30s)).has_value());
 }
 
 static void the_future_of_a_job_is_part_of_the_job() {
@@ -246,7 +246,7 @@ static void a_job_runs_once_unless_it_throws() {
     auto starts = client.once("/job", OnceOptions().key("a").counted(zkcoord::Counted::start));
     starts.begin().withdraw();
     starts.begin().withdraw_async({}, use_future).get();
-    CHECK(starts.begin() && !starts.begin());
+    CHECK(named(starts.begin()) && !named(starts.begin()));
     auto leap = other.once("/leap", OnceOptions().schedule("0 9 29 2 *").tz("Asia/Tokyo"));
     const auto never = leap.status();
     CHECK(never.overdue && !never.last_success && !never.duration && !never.by);
@@ -310,7 +310,7 @@ static void one_candidate_leads() {
     CHECK(mine.leader_async(30s, use_future).get()->is_holder);
 #if defined(__cpp_lib_jthread)
     leading.release();
-    CHECK(mine.campaign(std::stop_token(), 30s).is_held());
+    CHECK(named(mine.campaign(std::stop_token(), 30s)).is_held());
     std::stop_source stop;
     stop.request_stop();
     CHECK(throws(Status::cancelled, [&] { leaders.next(stop.get_token()); }));

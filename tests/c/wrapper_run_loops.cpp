@@ -107,7 +107,7 @@ static void the_grace_period_bounds_a_hand_over() {
     auto election = connect_with(0ms).election("/grace");
     const auto guard = election.campaign(30s);
     election.resign();
-    CHECK(connect().election("/grace").campaign(20s).is_held());  // the default is 22.5 s
+    CHECK(named(connect().election("/grace").campaign(20s)).is_held());  // the default is 22.5 s
 }
 
 #if defined(__cpp_lib_jthread)
@@ -128,7 +128,7 @@ static void a_turn_that_arrives_after_a_stop_is_withdrawn() {
     });
     CHECK(throws(Status::cancelled, [&] { (void)job.begin(stop.get_token(), 30s); }));
     blocker.wait();
-    EVENTUALLY(job.begin(30s));
+    EVENTUALLY(named(job.begin(30s)));
 }
 #endif
 

@@ -28,7 +28,7 @@ static bool is_refused(const std::string &where, Options &options) {
 
 static void a_client_with_a_certificate_locks() {
     auto client = Client::connect(secure(), accepted_options());
-    CHECK(client.mutex("/lock").acquire(30s).is_held());
+    CHECK(named(client.mutex("/lock").acquire(30s)).is_held());
     auto misnamed = secure();
     misnamed.replace(0, misnamed.find(':'), "127.0.0.1");
     auto options = accepted_options();

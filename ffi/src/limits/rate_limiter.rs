@@ -10,7 +10,7 @@ use super::rate_limiter_options::zkcoord_rate_limiter_options;
 use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::number::number;
-use crate::op::{zkcoord_bool_fn, zkcoord_done_fn};
+use crate::op::zkcoord_done_fn;
 use crate::pointer::{free, given, handle};
 use crate::stats::zkcoord_stats;
 use crate::text::text;
@@ -91,35 +91,14 @@ exported! {
 }
 
 exported! {
-    /// Acquires `permits` permits, all or none, if they are free now, and stores in `*out` whether they were. May block
-    /// for the server's answer, but does not wait for permits.
+    /// Acquires `permits` permits, all or none, if they are free now, and returns a new decision: whether they were, how many
+    /// are left, and when to try again. Free it with zkcoord_decision_free(). Waits at most `timeout_ms` for the server's
+    /// answer; if that is negative or 0, a quarter of the session timeout. For a plain yes or no, call
+    /// zkcoord_rate_limiter_acquire() with a timeout of 0.
     ///
     /// Fails with ZKCOORD_STATUS_CONNECTION_LOST if a request is needed and there is no connection, or it is lost
-    /// meanwhile, and with ZKCOORD_STATUS_TIMEOUT if the server does not answer within a quarter of the session
-    /// timeout; otherwise as zkcoord_rate_limiter_acquire().
-    fn zkcoord_rate_limiter_try_acquire(limiter: Option<&zkcoord_rate_limiter>, permits: i64) -> bool {
-        given("limiter", limiter)?.0.try_acquire(number("permits", permits)?)
-    }
-    /// `done` receives whether the permits were free.
-    async fn zkcoord_rate_limiter_try_acquire_async(done: zkcoord_bool_fn);
-}
-
-exported! {
-    /// Does the same as zkcoord_rate_limiter_try_acquire(), and waits at most `timeout_ms` for the server's answer;
-    /// if that is negative or 0, a quarter of the session timeout, as zkcoord_rate_limiter_try_acquire() does.
-    ///
-    /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
-    fn zkcoord_rate_limiter_try_acquire_for(limiter: Option<&zkcoord_rate_limiter>, permits: i64, timeout_ms: i64) -> bool {
-        timed(given("limiter", limiter)?.0.try_acquire(number("permits", permits)?), timeout_ms)
-    }
-    /// `done` receives whether the permits were free.
-    async fn zkcoord_rate_limiter_try_acquire_for_async(done: zkcoord_bool_fn);
-}
-
-exported! {
-    /// Acquires `permits` permits if they are free now, as zkcoord_rate_limiter_try_acquire_for() does, and returns a new
-    /// decision: whether they were, how many are left, and when to try again. Free it with zkcoord_decision_free(). Sends
-    /// no more requests, and fails for the same reasons.
+    /// meanwhile, and with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time; otherwise as
+    /// zkcoord_rate_limiter_acquire().
     fn zkcoord_rate_limiter_check(limiter: Option<&zkcoord_rate_limiter>, permits: i64, timeout_ms: i64) -> *mut zkcoord_decision {
         timed(given("limiter", limiter)?.0.check(number("permits", permits)?), timeout_ms)
     }

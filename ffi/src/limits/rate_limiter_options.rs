@@ -48,7 +48,7 @@ exported! {
     /// Sets what happens when no server answers: "raise", "allow" or "deny". Default: "raise", which fails, or waits for a
     /// connection if the call waits.
     ///
-    /// "allow" and "deny" answer as if there were no limit, or as if it were exhausted: zkcoord_rate_limiter_try_acquire(),
+    /// "allow" and "deny" answer as if there were no limit, or as if it were exhausted:
     /// zkcoord_rate_limiter_check() and zkcoord_rate_limiter_peek() if there is no connection, or no answer in time;
     /// zkcoord_rate_limiter_acquire() when no server could be reached for a quarter of the session timeout, or at its own
     /// timeout. "deny" makes the latter fail with ZKCOORD_STATUS_TIMEOUT.

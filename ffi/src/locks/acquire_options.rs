@@ -2,7 +2,7 @@
 
 use std::ffi::c_void;
 
-use zkcoord_core::{AcquireOptions, Guard, Op, Subscription};
+use zkcoord_core::{AcquireOptions, Error, Guard, Op, Subscription};
 
 use crate::error::zkcoord_error;
 use crate::exported::exported;
@@ -16,7 +16,10 @@ use crate::time::duration;
 /// Options for zkcoord_mutex_acquire_with_options() and its like for the other locks. They may be used for any number of
 /// calls. Must not be set by two threads at the same time, nor while they are in use.
 #[derive(Clone, Default)]
-pub struct zkcoord_acquire_options(AcquireOptions);
+pub struct zkcoord_acquire_options {
+    core: AcquireOptions,
+    only_if_free: bool,
+}
 
 /// Called with a position in a queue; 1 is the next in line.
 pub type zkcoord_position_fn = Option<unsafe extern "C" fn(position: i64, user_data: *mut c_void)>;
@@ -35,7 +38,7 @@ exported! {
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `max` is negative.
     fn zkcoord_acquire_options_set_max_waiters(options: Option<&mut zkcoord_acquire_options>, max: i64) {
         let options = given("options", options)?;
-        options.0 = std::mem::take(&mut options.0).max_waiters(number::<usize>("max_waiters", max)?);
+        options.core = std::mem::take(&mut options.core).max_waiters(number::<usize>("max_waiters", max)?);
     }
 }
 
@@ -46,7 +49,16 @@ exported! {
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `limit_ms` is negative. The functions that acquire refuse 0.
     fn zkcoord_acquire_options_set_max_hold(options: Option<&mut zkcoord_acquire_options>, limit_ms: i64) {
         let options = given("options", options)?;
-        options.0 = std::mem::take(&mut options.0).max_hold(duration("max_hold", limit_ms)?);
+        options.core = std::mem::take(&mut options.core).max_hold(duration("max_hold", limit_ms)?);
+    }
+}
+
+exported! {
+    /// Sets whether the call fails with ZKCOORD_STATUS_TIMEOUT at once if the lock is taken, as it does with a timeout of 0.
+    /// `timeout_ms` then limits only the wait for the server's answer; if it is negative or 0, to a quarter of the session
+    /// timeout. Default: false. zkcoord_election_campaign() refuses this option.
+    fn zkcoord_acquire_options_set_only_if_free(options: Option<&mut zkcoord_acquire_options>, only_if_free: bool) {
+        given("options", options)?.only_if_free = only_if_free;
     }
 }
 
@@ -68,7 +80,7 @@ pub unsafe extern "C" fn zkcoord_acquire_options_subscribe_queued(
             // SAFETY: the caller passed both, to be called like this on the callback thread.
             unsafe { function(position.try_into().unwrap_or(i64::MAX), listener.user_data()) };
         });
-        options.0 = std::mem::take(&mut options.0).on_queued(callback);
+        options.core = std::mem::take(&mut options.core).on_queued(callback);
         Ok(subscription)
     })
 }
@@ -89,11 +101,29 @@ pub extern "C" fn zkcoord_acquire_options_free(options: Option<Box<zkcoord_acqui
 }
 
 impl zkcoord_acquire_options {
-    /// Returns the operation with these options, or unchanged for NULL.
-    pub(crate) fn apply(options: Option<&Self>, op: Op<Guard>) -> Op<Guard> {
+    /// Returns the operation that these options choose, with them applied. NULL means the defaults.
+    pub(crate) fn start(
+        options: Option<&Self>,
+        acquire: impl FnOnce() -> Op<Guard>,
+        try_acquire: impl FnOnce() -> Op<Option<Guard>>,
+    ) -> Op<Guard> {
         match options {
-            Some(options) => op.options(options.0.clone()),
-            None => op,
+            Some(Self { core, only_if_free: true }) => try_acquire().or_timeout().options(core.clone()),
+            Some(Self { core, .. }) => acquire().options(core.clone()),
+            None => acquire(),
+        }
+    }
+
+    /// Returns a campaign with these options, or unchanged for NULL.
+    pub(crate) fn apply_to_campaign(options: Option<&Self>, campaign: Op<Guard>) -> Result<Op<Guard>, Error> {
+        match options {
+            Some(Self { only_if_free: true, .. }) => Err(Error::invalid_argument(
+                "only_if_free",
+                true,
+                "must be false for a campaign; use a timeout of 0",
+            )),
+            Some(Self { core, .. }) => Ok(campaign.options(core.clone())),
+            None => Ok(campaign),
         }
     }
 }

@@ -94,6 +94,17 @@ pub extern "C" fn zkcoord_guard_token_at(guard: Option<&zkcoord_guard>, index: u
     guard.and_then(|guard| guard.tokens.get(index)).map_or(0, |(_, token)| *token)
 }
 
+exported! {
+    /// Stores the fencing token of the guard's lock at `path` in `*out`. Each lock of a multi mutex has its own, and
+    /// zkcoord_guard_token() fences only the first.
+    ///
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the guard holds no mutex or read/write lock at `path`.
+    fn zkcoord_guard_token_of(guard: Option<&zkcoord_guard>, path: *const c_char) -> u64 {
+        // SAFETY: borrowed for the call.
+        given("guard", guard)?.guard.token_of(unsafe { text("path", path) }?)?
+    }
+}
+
 /// Returns the path of the guard's node at `index`, below the client's chroot; NULL for NULL and if `index` is out of
 /// range. Valid until the guard is freed.
 #[unsafe(no_mangle)]

@@ -6,7 +6,7 @@ use zkcoord_core::{Error, MultiMutex};
 
 use super::acquire_options::zkcoord_acquire_options;
 use super::guard::{zkcoord_guard, zkcoord_guard_fn};
-use super::mutex_options::{labelled, zkcoord_mutex_options};
+use super::mutex_options::{with_scheme, zkcoord_mutex_options};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::owner::Owner;
@@ -18,8 +18,8 @@ use crate::time::timed;
 /// Several mutexes that are acquired together: all or none, and by all clients in the same order, so that they cannot
 /// deadlock. On each path it excludes every other lock that is acquired on that path.
 ///
-/// The guard holds all the locks, and is lost when one of them is lost. Its token is that of the first path in sorted
-/// order, and fences only what belongs to that path.
+/// The guard holds all the locks, and is lost when one of them is lost. Fence each resource with the token of its own
+/// path, which zkcoord_guard_token_of() returns.
 pub struct zkcoord_multi_mutex {
     mutex: MultiMutex,
     owner: Owner,
@@ -47,7 +47,8 @@ exported! {
             unsafe { text(&format!("paths[{index}]"), *path) }
         };
         let paths = paths.iter().enumerate().map(path).collect::<Result<Vec<_>, Error>>()?;
-        let mutex = labelled!(client.0.multi_mutex(paths), options).scheme(zkcoord_mutex_options::scheme(options)?);
+        zkcoord_mutex_options::refuse_handoff(options)?;
+        let mutex = with_scheme!(client.0.multi_mutex(paths), options);
         mutex.paths()?;
         handle(zkcoord_multi_mutex { mutex, owner: zkcoord_mutex_options::owner(options) })
     }
@@ -75,35 +76,11 @@ exported! {
         timeout_ms: i64,
         options: Option<&zkcoord_acquire_options>
     ) -> *mut zkcoord_guard {
-        timed(zkcoord_acquire_options::apply(options, given("mutex", mutex)?.for_owner().acquire()), timeout_ms)
+        let mutex = given("mutex", mutex)?.for_owner();
+        timed(zkcoord_acquire_options::start(options, || mutex.acquire(), || mutex.try_acquire()), timeout_ms)
     }
     /// `done` receives the new guard.
     async fn zkcoord_multi_mutex_acquire_with_options_async(done: zkcoord_guard_fn);
-}
-
-exported! {
-    /// Acquires all the locks if all of them are free. Blocks for the server's answers, but does not wait for other
-    /// holders. Returns a new guard, to be freed with zkcoord_guard_free(), or NULL with ZKCOORD_STATUS_OK if one of
-    /// the locks is taken.
-    ///
-    /// Fails as zkcoord_mutex_try_acquire() does.
-    fn zkcoord_multi_mutex_try_acquire(mutex: Option<&zkcoord_multi_mutex>) -> *mut zkcoord_guard {
-        given("mutex", mutex)?.for_owner().try_acquire()
-    }
-    /// `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if one of the locks is taken.
-    async fn zkcoord_multi_mutex_try_acquire_async(done: zkcoord_guard_fn);
-}
-
-exported! {
-    /// Does the same as zkcoord_multi_mutex_try_acquire(), and waits at most `timeout_ms` for the server's answer;
-    /// if that is negative or 0, a quarter of the session timeout, as zkcoord_multi_mutex_try_acquire() does.
-    ///
-    /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
-    fn zkcoord_multi_mutex_try_acquire_for(mutex: Option<&zkcoord_multi_mutex>, timeout_ms: i64) -> *mut zkcoord_guard {
-        timed(given("mutex", mutex)?.for_owner().try_acquire(), timeout_ms)
-    }
-    /// `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if one of the locks is taken.
-    async fn zkcoord_multi_mutex_try_acquire_for_async(done: zkcoord_guard_fn);
 }
 
 exported! {

@@ -24,13 +24,8 @@ use crate::time::timed;
 pub struct zkcoord_mutex {
     mutex: Mutex,
     owner: Owner,
-    /// Sets the owner on core's mutex: `asked_by` for a plain mutex, whose guards have no owner unless the options name
-    /// one, or `owned_by`.
-    set_owner: SetOwner,
+    is_side: bool,
 }
-
-/// A method of core's mutex that sets the owner.
-type SetOwner = fn(Mutex, u64) -> Mutex;
 
 exported! {
     /// Creates a mutex at `path`, an absolute znode path below the client's chroot. Sends no request. Borrows both for
@@ -45,9 +40,7 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let mutex = client.0.mutex(unsafe { text("path", path) }?);
-        let owner = zkcoord_mutex_options::owner(options);
-        let set_owner = if let Owner::Named(_) = owner { Mutex::owned_by } else { Mutex::asked_by as SetOwner };
-        zkcoord_mutex::new_handle(zkcoord_mutex_options::apply(options, mutex), owner, set_owner)?
+        zkcoord_mutex::new_handle(zkcoord_mutex_options::apply(options, mutex), zkcoord_mutex_options::owner(options), false)?
     }
 }
 
@@ -56,9 +49,10 @@ exported! {
     /// releases the lock.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if `timeout_ms` expires first. No lock is held then, and no node is left
-    /// behind. Fails with ZKCOORD_STATUS_WOULD_DEADLOCK also if this thread would wait for a lock that it holds itself,
-    /// with the same client, through a zkcoord_reentrant_mutex or a zkcoord_rw_lock. Waits for a lock that the thread
-    /// holds through a zkcoord_mutex. Fails with ZKCOORD_STATUS_NOT_AUTHORIZED, ZKCOORD_STATUS_QUOTA or
+    /// behind. So a timeout of 0 tries once, and zkcoord_error_is_unreachable() tells a slow server from a taken lock.
+    ///
+    /// Fails with ZKCOORD_STATUS_WOULD_DEADLOCK if this thread holds another kind of lock at the path with the same client,
+    /// other than a zkcoord_mutex. Otherwise it waits, even for itself. Fails with ZKCOORD_STATUS_NOT_AUTHORIZED, ZKCOORD_STATUS_QUOTA or
     /// ZKCOORD_STATUS_SEQUENCE_EXHAUSTED if the server refuses.
     #[must_use]
     fn zkcoord_mutex_acquire(mutex: Option<&zkcoord_mutex>, timeout_ms: i64) -> *mut zkcoord_guard {
@@ -77,36 +71,11 @@ exported! {
         timeout_ms: i64,
         options: Option<&zkcoord_acquire_options>
     ) -> *mut zkcoord_guard {
-        timed(zkcoord_acquire_options::apply(options, given("mutex", mutex)?.for_owner().acquire()), timeout_ms)
+        let mutex = given("mutex", mutex)?.for_owner();
+        timed(zkcoord_acquire_options::start(options, || mutex.acquire(), || mutex.try_acquire()), timeout_ms)
     }
     /// `done` receives the new guard.
     async fn zkcoord_mutex_acquire_with_options_async(done: zkcoord_guard_fn);
-}
-
-exported! {
-    /// Acquires the lock if it is free. Blocks for the server's answer, but does not wait for other holders. Returns a
-    /// new guard, to be freed with zkcoord_guard_free(), or NULL with ZKCOORD_STATUS_OK if the lock is taken.
-    ///
-    /// Fails with ZKCOORD_STATUS_CONNECTION_LOST if the client cannot reconnect in time, and with
-    /// ZKCOORD_STATUS_TIMEOUT if the server does not answer within a quarter of the session timeout; otherwise as
-    /// zkcoord_mutex_acquire().
-    fn zkcoord_mutex_try_acquire(mutex: Option<&zkcoord_mutex>) -> *mut zkcoord_guard {
-        given("mutex", mutex)?.for_owner().try_acquire()
-    }
-    /// `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the lock is taken.
-    async fn zkcoord_mutex_try_acquire_async(done: zkcoord_guard_fn);
-}
-
-exported! {
-    /// Does the same as zkcoord_mutex_try_acquire(), and waits at most `timeout_ms` for the server's answer;
-    /// if that is negative or 0, a quarter of the session timeout, as zkcoord_mutex_try_acquire() does.
-    ///
-    /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
-    fn zkcoord_mutex_try_acquire_for(mutex: Option<&zkcoord_mutex>, timeout_ms: i64) -> *mut zkcoord_guard {
-        timed(given("mutex", mutex)?.for_owner().try_acquire(), timeout_ms)
-    }
-    /// `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the lock is taken.
-    async fn zkcoord_mutex_try_acquire_for_async(done: zkcoord_guard_fn);
 }
 
 exported! {
@@ -139,17 +108,19 @@ pub extern "C" fn zkcoord_mutex_free(mutex: Option<Box<zkcoord_mutex>>) {
 
 impl zkcoord_mutex {
     /// Returns a new object for the caller. Fails if the path is invalid, or in a child of fork().
-    pub(crate) fn new_handle(
-        mutex: Mutex,
-        owner: Owner,
-        set_owner: SetOwner,
-    ) -> Result<*mut zkcoord_mutex, Error> {
+    pub(crate) fn new_handle(mutex: Mutex, owner: Owner, is_side: bool) -> Result<*mut zkcoord_mutex, Error> {
         mutex.path()?;
-        Ok(handle(zkcoord_mutex { mutex, owner, set_owner }))
+        Ok(handle(zkcoord_mutex { mutex, owner, is_side }))
     }
 
-    /// Returns the mutex with the owner set for which this call acquires it.
+    /// Returns the mutex for the current call. Only the options can give a plain mutex an owner.
     fn for_owner(&self) -> Mutex {
-        (self.set_owner)(self.mutex.clone(), self.owner.id())
+        let has_owner =
+            if self.is_side { self.owner.is_named() } else { matches!(self.owner, Owner::Named(_)) };
+        if has_owner {
+            self.mutex.clone().owned_by(self.owner.id())
+        } else {
+            self.mutex.clone().asked_by(self.owner.id())
+        }
     }
 }

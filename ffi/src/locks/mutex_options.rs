@@ -16,7 +16,7 @@ use crate::time::duration;
 /// are in use.
 #[derive(Clone, Default)]
 pub struct zkcoord_mutex_options {
-    scheme: Scheme,
+    pub(crate) scheme: Option<Scheme>,
     handoff: u32,
     linger: Duration,
     owner: Owner,
@@ -38,7 +38,18 @@ macro_rules! labelled {
     }};
 }
 
-pub(crate) use labelled;
+/// Does the same as `labelled`, and also sets the scheme if one is given.
+macro_rules! with_scheme {
+    ($lock:expr, $options:expr) => {{
+        let lock = $crate::locks::mutex_options::labelled!($lock, $options);
+        match $options.and_then(|options| options.scheme) {
+            Some(scheme) => lock.scheme(scheme),
+            None => lock,
+        }
+    }};
+}
+
+pub(crate) use {labelled, with_scheme};
 
 /// Returns new options with the default values; free them with zkcoord_mutex_options_free().
 #[unsafe(no_mangle)]
@@ -47,14 +58,15 @@ pub extern "C" fn zkcoord_mutex_options_new() -> *mut zkcoord_mutex_options {
 }
 
 exported! {
-    /// Sets the naming scheme of the nodes that the lock creates: "curator" (the default; go-zookeeper can read them
-    /// too) or "kazoo". All clients that share the path must be able to read the names.
+    /// Sets the naming scheme of the nodes that the lock creates: "curator", which go-zookeeper can read too, or
+    /// "kazoo". All clients that share the path must be able to read the names. By default they are Curator's, and an acquire
+    /// that meets a node of kazoo fails with ZKCOORD_STATUS_INVALID_ARGUMENT.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other name.
     fn zkcoord_mutex_options_set_scheme(options: Option<&mut zkcoord_mutex_options>, scheme: *const c_char) {
         let options = given("options", options)?;
         // SAFETY: borrowed for the call.
-        options.scheme = Scheme::from_name(unsafe { text("scheme", scheme) }?)?;
+        options.scheme = Some(Scheme::from_name(unsafe { text("scheme", scheme) }?)?);
     }
 }
 
@@ -99,10 +111,7 @@ exported! {
     /// owner, also on the same thread. If it acquires a zkcoord_mutex again, or campaigns again while it leads, that fails
     /// with ZKCOORD_STATUS_WOULD_DEADLOCK, where it would otherwise wait for itself.
     ///
-    /// With ZKCOORD_OWNER_EACH_CALL, every call is a new owner, which waits for all others. Use it where tasks share threads
-    /// and have no numbers, as goroutines do. The lock is then not reentrant.
-    ///
-    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other negative `owner`.
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `owner` is negative.
     fn zkcoord_mutex_options_set_owner(options: Option<&mut zkcoord_mutex_options>, owner: i64) {
         given("options", options)?.owner = Owner::from_c(owner)?;
     }
@@ -150,13 +159,13 @@ pub extern "C" fn zkcoord_mutex_options_free(options: Option<Box<zkcoord_mutex_o
 impl zkcoord_mutex_options {
     /// Returns the mutex with these options, or with the defaults for NULL.
     pub(crate) fn apply(options: Option<&Self>, mutex: Mutex) -> Mutex {
-        let Some(&Self { scheme, handoff, linger, .. }) = options else { return mutex };
-        labelled!(mutex, options).scheme(scheme).handoff(handoff).linger(linger)
+        let Some(&Self { handoff, linger, .. }) = options else { return mutex };
+        with_scheme!(mutex, options).handoff(handoff).linger(linger)
     }
 
-    /// Returns the scheme, or the default for NULL, for locks that are not handed over. Fails if handoff or linger is not 0.
-    pub(crate) fn scheme(options: Option<&Self>) -> Result<Scheme, Error> {
-        let Some(&Self { scheme, handoff, linger, .. }) = options else { return Ok(Scheme::default()) };
+    /// Fails if handoff or linger is not 0, for locks that are not handed over.
+    pub(crate) fn refuse_handoff(options: Option<&Self>) -> Result<(), Error> {
+        let Some(&Self { handoff, linger, .. }) = options else { return Ok(()) };
         let reason = "must be 0 for all locks except zkcoord_mutex";
         if handoff > 0 {
             return Err(Error::invalid_argument("handoff", handoff, reason));
@@ -164,7 +173,7 @@ impl zkcoord_mutex_options {
         if !linger.is_zero() {
             return Err(Error::invalid_argument("linger", linger, reason));
         }
-        Ok(scheme)
+        Ok(())
     }
 
     /// Returns the owner, or the default for NULL.

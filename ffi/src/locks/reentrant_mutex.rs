@@ -6,7 +6,7 @@ use zkcoord_core::ReentrantMutex;
 
 use super::acquire_options::zkcoord_acquire_options;
 use super::guard::{zkcoord_guard, zkcoord_guard_fn};
-use super::mutex_options::{labelled, zkcoord_mutex_options};
+use super::mutex_options::{with_scheme, zkcoord_mutex_options};
 use super::queue::{zkcoord_queue, zkcoord_queue_fn};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
@@ -47,7 +47,8 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let mutex = client.0.reentrant_mutex(unsafe { text("path", path) }?);
-        let mutex = labelled!(mutex, options).scheme(zkcoord_mutex_options::scheme(options)?);
+        zkcoord_mutex_options::refuse_handoff(options)?;
+        let mutex = with_scheme!(mutex, options);
         mutex.path()?;
         handle(zkcoord_reentrant_mutex { mutex, owner: zkcoord_mutex_options::owner(options) })
     }
@@ -80,35 +81,11 @@ exported! {
         timeout_ms: i64,
         options: Option<&zkcoord_acquire_options>
     ) -> *mut zkcoord_guard {
-        timed(zkcoord_acquire_options::apply(options, given("mutex", mutex)?.for_owner().acquire()), timeout_ms)
+        let mutex = given("mutex", mutex)?.for_owner();
+        timed(zkcoord_acquire_options::start(options, || mutex.acquire(), || mutex.try_acquire()), timeout_ms)
     }
     /// `done` receives the new guard.
     async fn zkcoord_reentrant_mutex_acquire_with_options_async(done: zkcoord_guard_fn);
-}
-
-exported! {
-    /// Acquires the lock if it is free, or if this thread already holds it. Blocks for the server's answer, but does
-    /// not wait for other holders. Returns a new guard, to be freed with zkcoord_guard_free(), or NULL with
-    /// ZKCOORD_STATUS_OK if the lock is held by another owner.
-    ///
-    /// Fails as zkcoord_mutex_try_acquire() does.
-    fn zkcoord_reentrant_mutex_try_acquire(mutex: Option<&zkcoord_reentrant_mutex>) -> *mut zkcoord_guard {
-        given("mutex", mutex)?.for_owner().try_acquire()
-    }
-    /// `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the lock is held by another owner.
-    async fn zkcoord_reentrant_mutex_try_acquire_async(done: zkcoord_guard_fn);
-}
-
-exported! {
-    /// Does the same as zkcoord_reentrant_mutex_try_acquire(), and waits at most `timeout_ms` for the server's answer;
-    /// if that is negative or 0, a quarter of the session timeout, as zkcoord_reentrant_mutex_try_acquire() does.
-    ///
-    /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
-    fn zkcoord_reentrant_mutex_try_acquire_for(mutex: Option<&zkcoord_reentrant_mutex>, timeout_ms: i64) -> *mut zkcoord_guard {
-        timed(given("mutex", mutex)?.for_owner().try_acquire(), timeout_ms)
-    }
-    /// `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the lock is taken.
-    async fn zkcoord_reentrant_mutex_try_acquire_for_async(done: zkcoord_guard_fn);
 }
 
 exported! {

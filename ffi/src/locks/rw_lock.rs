@@ -2,10 +2,10 @@
 
 use std::ffi::c_char;
 
-use zkcoord_core::{Mutex, RwLock};
+use zkcoord_core::RwLock;
 
 use super::mutex::zkcoord_mutex;
-use super::mutex_options::{labelled, zkcoord_mutex_options};
+use super::mutex_options::{with_scheme, zkcoord_mutex_options};
 use crate::client::zkcoord_client;
 use crate::exported::exported;
 use crate::owner::Owner;
@@ -15,14 +15,15 @@ use crate::text::text;
 /// A read/write lock: any number of readers, or one writer, granted in order of arrival. Readers cannot starve a
 /// writer: readers that arrive after it wait for it.
 ///
-/// The thread that acquires a side owns the lock it gets until the guard is released, by any thread. Asynchronous calls
-/// exclude each other also on one thread; zkcoord_mutex_options_set_owner() names other owners. With the same client
+/// By default it has no owner: a writer waits for all other guards, even those of its own thread, and a blocking reader
+/// joins a read lock that its thread has acquired. zkcoord_mutex_options_set_owner() and zkcoord_set_thread_owner() name an
+/// owner. Then, with the same client,
 /// - the owner can acquire a side that it already holds again: at once, without any request, and with the same token.
 ///   The side is released when its last guard is released;
 /// - the owner of the write side can acquire the read side too, and may then release the write side: no other writer
 ///   gets in between. The guard of the read side has the token of the write side;
 /// - if the owner holds only the read side, acquiring the write side fails at once with ZKCOORD_STATUS_WOULD_DEADLOCK,
-///   and zkcoord_mutex_try_acquire() returns NULL, because two threads that did this would wait for each other.
+///   because two owners that did this would wait for each other.
 pub struct zkcoord_rw_lock {
     lock: RwLock,
     owner: Owner,
@@ -41,7 +42,8 @@ exported! {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let lock = client.0.rw_lock(unsafe { text("path", path) }?);
-        let lock = labelled!(lock, options).scheme(zkcoord_mutex_options::scheme(options)?);
+        zkcoord_mutex_options::refuse_handoff(options)?;
+        let lock = with_scheme!(lock, options);
         lock.read().path()?;
         handle(zkcoord_rw_lock { lock, owner: zkcoord_mutex_options::owner(options) })
     }
@@ -53,7 +55,7 @@ exported! {
     /// zkcoord_mutex_stats() covers all mutexes that this function has returned for the lock.
     fn zkcoord_rw_lock_read(lock: Option<&zkcoord_rw_lock>) -> *mut zkcoord_mutex {
         let zkcoord_rw_lock { lock, owner } = given("lock", lock)?;
-        zkcoord_mutex::new_handle(lock.read().clone(), *owner, Mutex::owned_by)?
+        zkcoord_mutex::new_handle(lock.read().clone(), *owner, true)?
     }
 }
 
@@ -62,7 +64,7 @@ exported! {
     /// Otherwise as zkcoord_rw_lock_read().
     fn zkcoord_rw_lock_write(lock: Option<&zkcoord_rw_lock>) -> *mut zkcoord_mutex {
         let zkcoord_rw_lock { lock, owner } = given("lock", lock)?;
-        zkcoord_mutex::new_handle(lock.write().clone(), *owner, Mutex::owned_by)?
+        zkcoord_mutex::new_handle(lock.write().clone(), *owner, true)?
     }
 }
 

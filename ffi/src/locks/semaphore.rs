@@ -37,7 +37,8 @@ exported! {
     /// Creates a semaphore as zkcoord_semaphore_new() does, with the identity and the name of the options, which it borrows
     /// for the call; NULL means the defaults. Permits have no owner, and only the scheme "curator".
     fn zkcoord_semaphore_new_with_options(options: Option<&zkcoord_mutex_options>) {
-        if zkcoord_mutex_options::scheme(options)? != Scheme::Curator {
+        zkcoord_mutex_options::refuse_handoff(options)?;
+        if options.is_some_and(|options| options.scheme == Some(Scheme::Kazoo)) {
             return Err(Error::invalid_argument("scheme", "kazoo", "must be \"curator\" for a semaphore"));
         }
         let client = given("client", client)?;
@@ -78,36 +79,12 @@ exported! {
         timeout_ms: i64,
         options: Option<&zkcoord_acquire_options>
     ) -> *mut zkcoord_guard {
-        timed(zkcoord_acquire_options::apply(options, given("semaphore", semaphore)?.0.acquire(number("permits", permits)?)), timeout_ms)
+        let (semaphore, permits) = (&given("semaphore", semaphore)?.0, number("permits", permits)?);
+        let op = zkcoord_acquire_options::start(options, || semaphore.acquire(permits), || semaphore.try_acquire(permits));
+        timed(op, timeout_ms)
     }
     /// `done` receives the new guard.
     async fn zkcoord_semaphore_acquire_with_options_async(done: zkcoord_guard_fn);
-}
-
-exported! {
-    /// Acquires `permits` permits if they are free and no one waits for permits. Blocks for the server's answer, but
-    /// does not wait for other holders. Returns a new guard, to be freed with zkcoord_guard_free(), or NULL with
-    /// ZKCOORD_STATUS_OK if the permits are not available.
-    ///
-    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT as zkcoord_semaphore_acquire() does; otherwise as
-    /// zkcoord_mutex_try_acquire().
-    fn zkcoord_semaphore_try_acquire(semaphore: Option<&zkcoord_semaphore>, permits: i64) -> *mut zkcoord_guard {
-        given("semaphore", semaphore)?.0.try_acquire(number("permits", permits)?)
-    }
-    /// `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the permits are not available.
-    async fn zkcoord_semaphore_try_acquire_async(done: zkcoord_guard_fn);
-}
-
-exported! {
-    /// Does the same as zkcoord_semaphore_try_acquire(), and waits at most `timeout_ms` for the server's answer;
-    /// if that is negative or 0, a quarter of the session timeout, as zkcoord_semaphore_try_acquire() does.
-    ///
-    /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not answer in time.
-    fn zkcoord_semaphore_try_acquire_for(semaphore: Option<&zkcoord_semaphore>, permits: i64, timeout_ms: i64) -> *mut zkcoord_guard {
-        timed(given("semaphore", semaphore)?.0.try_acquire(number("permits", permits)?), timeout_ms)
-    }
-    /// `done` receives the new guard, or NULL with ZKCOORD_STATUS_OK if the permits are not free.
-    async fn zkcoord_semaphore_try_acquire_for_async(done: zkcoord_guard_fn);
 }
 
 exported! {

@@ -96,7 +96,10 @@ int main(int argc, char **argv) {
         if (sscanf(line, "work %d", &times) == 1) {
             while (times-- > 0) add_under(work, runs);
         } else if (strcmp(line, "try\n") == 0) {
-            must(!zkcoord_mutex_try_acquire(taken, &guard, &error) && !guard);
+            zkcoord_acquire_options *trying = zkcoord_acquire_options_new();
+            must(!zkcoord_acquire_options_set_only_if_free(trying, true, &error));
+            must(zkcoord_mutex_acquire_with_options(taken, 0, trying, &guard, NULL) == ZKCOORD_STATUS_TIMEOUT);
+            zkcoord_acquire_options_free(trying);
         } else if (strcmp(line, "hold\n") == 0) {
             must(!zkcoord_mutex_acquire(held, -1, &guard, &error));
         } else if (strcmp(line, "lose\n") == 0) {
