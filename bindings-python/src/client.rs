@@ -3,7 +3,7 @@
 use std::sync::{Mutex as Lock, PoisonError};
 
 use pyo3::prelude::*;
-use zkcoord::{Acl, CounterFormat, Depth, OnUnreachable, Scheme};
+use zkcoord::{Acl, CounterFormat, Depth, OnUnreachable};
 
 use crate::callback;
 use crate::counter::Counter;
@@ -11,10 +11,10 @@ use crate::election::Election;
 use crate::error::OrRaise;
 use crate::fields::{self, Fields};
 use crate::group::Group;
-use crate::labels::{Labels, labelled};
+use crate::labels::{Labels, labelled, with_scheme};
 use crate::miss_guard::MissGuard;
 use crate::multi_mutex::MultiMutex;
-use crate::mutex::{Caller, Mutex};
+use crate::mutex::Mutex;
 use crate::once::Once;
 use crate::op::{Op, none, seconds};
 use crate::options::{OnceOptions, SaslOptions, SweepOptions, TlsOptions};
@@ -110,33 +110,38 @@ impl Client {
         &self,
         py: Python<'_>,
         path: &str,
-        scheme: &str,
+        scheme: Option<&str>,
         handoff: u32,
         linger: f64,
         labels: Labels,
     ) -> PyResult<Mutex> {
-        let core = labelled!(self.core.mutex(path), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
+        let core = with_scheme!(py, labelled!(self.core.mutex(path), labels), scheme);
         let core = core.handoff(handoff).linger(seconds(linger)).checked(py)?;
-        Ok(Mutex { core, caller: Caller::Requester })
+        Ok(Mutex { core, is_side: false, owner: None })
     }
 
     fn reentrant_mutex(
         &self,
         py: Python<'_>,
         path: &str,
-        scheme: &str,
+        scheme: Option<&str>,
         labels: Labels,
     ) -> PyResult<ReentrantMutex> {
-        let scheme = Scheme::from_name(scheme).or_raise(py)?;
-        let core = labelled!(self.core.reentrant_mutex(path), labels).scheme(scheme);
+        let core = with_scheme!(py, labelled!(self.core.reentrant_mutex(path), labels), scheme);
         Ok(ReentrantMutex { core: core.checked(py)? })
     }
 
     /// The read side and the write side.
-    fn rw_lock(&self, py: Python<'_>, path: &str, scheme: &str, labels: Labels) -> PyResult<(Mutex, Mutex)> {
-        let lock = labelled!(self.core.rw_lock(path), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
+    fn rw_lock(
+        &self,
+        py: Python<'_>,
+        path: &str,
+        scheme: Option<&str>,
+        labels: Labels,
+    ) -> PyResult<(Mutex, Mutex)> {
+        let lock = with_scheme!(py, labelled!(self.core.rw_lock(path), labels), scheme);
         let side = |core: &zkcoord::Mutex| {
-            core.clone().checked(py).map(|core| Mutex { core, caller: Caller::Owner })
+            core.clone().checked(py).map(|core| Mutex { core, is_side: true, owner: None })
         };
         Ok((side(lock.read())?, side(lock.write())?))
     }
@@ -149,11 +154,10 @@ impl Client {
         &self,
         py: Python<'_>,
         paths: Vec<String>,
-        scheme: &str,
+        scheme: Option<&str>,
         labels: Labels,
     ) -> PyResult<MultiMutex> {
-        let core =
-            labelled!(self.core.multi_mutex(paths), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
+        let core = with_scheme!(py, labelled!(self.core.multi_mutex(paths), labels), scheme);
         Ok(MultiMutex { core: core.checked(py)? })
     }
 
@@ -288,9 +292,14 @@ impl Client {
         Ok(Group { core: self.core.group(path).checked(py)? })
     }
 
-    fn election(&self, py: Python<'_>, path: &str, scheme: &str, labels: Labels) -> PyResult<Election> {
-        let core =
-            labelled!(self.core.election(path), labels).scheme(Scheme::from_name(scheme).or_raise(py)?);
+    fn election(
+        &self,
+        py: Python<'_>,
+        path: &str,
+        scheme: Option<&str>,
+        labels: Labels,
+    ) -> PyResult<Election> {
+        let core = with_scheme!(py, labelled!(self.core.election(path), labels), scheme);
         Ok(Election { core: core.checked(py)? })
     }
 

@@ -15,6 +15,9 @@ use crate::options::AcquireOptions;
 #[pyclass(frozen)]
 pub(crate) struct Guard {
     core: Core,
+    /// For a side of a read/write lock, the owner with which the calls inside its block share it.
+    #[pyo3(get)]
+    owner: Option<u64>,
 }
 
 /// Keeps the nodes of a lost lock for a callback in an event loop, until it is dropped.
@@ -42,12 +45,16 @@ impl Deref for Core {
 
 impl Guard {
     pub(crate) fn new(core: zkcoord::Guard) -> Guard {
-        Guard { core: Core::Own(core) }
+        Guard::owned_by(core, None)
+    }
+
+    pub(crate) fn owned_by(core: zkcoord::Guard, owner: Option<u64>) -> Guard {
+        Guard { core: Core::Own(core), owner }
     }
 
     /// The guard of the run of a job.
     pub(crate) fn of_run(run: Arc<zkcoord::OnceRun>) -> Guard {
-        Guard { core: Core::OfRun(run) }
+        Guard { core: Core::OfRun(run), owner: None }
     }
 
     /// The operation of a recipe that acquires.
@@ -74,6 +81,10 @@ impl Guard {
 
     fn due(&self) -> Option<std::time::SystemTime> {
         self.core.due()
+    }
+
+    fn token_of(&self, py: Python<'_>, path: &str) -> PyResult<u64> {
+        self.core.token_of(path).or_raise(py)
     }
 
     fn tokens(&self, py: Python<'_>) -> PyResult<Vec<(String, u64)>> {

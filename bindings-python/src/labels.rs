@@ -22,4 +22,14 @@ macro_rules! labelled {
     }};
 }
 
-pub(crate) use labelled;
+/// Returns a lock or an election with the scheme of this name, if one is given.
+macro_rules! with_scheme {
+    ($py:expr, $lock:expr, $scheme:expr) => {
+        match $scheme {
+            Some(name) => $lock.scheme(zkcoord::Scheme::from_name(name).or_raise($py)?),
+            None => $lock,
+        }
+    };
+}
+
+pub(crate) use {labelled, with_scheme};

@@ -12,40 +12,34 @@ use crate::recipe::Measured;
 #[pyclass(frozen)]
 pub(crate) struct Mutex {
     pub(crate) core: zkcoord::Mutex,
-    pub(crate) caller: Caller,
-}
-
-/// The relation of the caller to the guard.
-#[derive(Clone, Copy)]
-pub(crate) enum Caller {
-    /// The guard has no owner. The caller is known only so that a deadlock with itself can be refused.
-    Requester,
-    /// The caller owns the guard until it is released, and may acquire again.
-    Owner,
+    pub(crate) is_side: bool,
+    /// The owner of the enclosing block of a read/write lock. Without it, each call of a side is a new owner.
+    pub(crate) owner: Option<u64>,
 }
 
 impl Mutex {
-    fn called_by(&self, owner: Option<u64>) -> zkcoord::Mutex {
-        let (core, owner) = (self.core.clone(), owner_or_thread(owner));
-        match self.caller {
-            Caller::Requester => core.asked_by(owner),
-            Caller::Owner => core.owned_by(owner),
-        }
+    /// Returns the lock for one call, and the owner of its guard.
+    fn called_by(&self, caller: Option<u64>) -> (zkcoord::Mutex, Option<u64>) {
+        let core = self.core.clone().asked_by(owner_or_thread(caller));
+        let owner = self.is_side.then(|| self.owner.unwrap_or_else(zkcoord::unique_owner));
+        (owner.into_iter().fold(core, zkcoord::Mutex::owned_by), owner)
     }
 }
 
 #[pymethods]
 impl Mutex {
-    fn acquire(&self, timeout: Option<f64>, options: AcquireOptions, owner: Option<u64>) -> Op {
-        Guard::acquire(self.called_by(owner).acquire(), timeout, options)
+    fn acquire(&self, timeout: Option<f64>, options: AcquireOptions, caller: Option<u64>) -> Op {
+        let (core, owner) = self.called_by(caller);
+        Op::new(core.acquire().options(options.into()), timeout, move |guard| Guard::owned_by(guard, owner))
     }
 
-    fn try_acquire(&self, timeout: Option<f64>, owner: Option<u64>) -> Op {
-        Guard::try_acquire(self.called_by(owner).try_acquire(), timeout)
+    fn try_acquire(&self, timeout: Option<f64>, caller: Option<u64>) -> Op {
+        let (core, owner) = self.called_by(caller);
+        Op::new(core.try_acquire(), timeout, move |guard| guard.map(|guard| Guard::owned_by(guard, owner)))
     }
 
-    fn is_reentrant(&self) -> bool {
-        matches!(self.caller, Caller::Owner)
+    fn owned_by(&self, owner: u64) -> Mutex {
+        Mutex { core: self.core.clone(), is_side: self.is_side, owner: Some(owner) }
     }
 
     fn inspect(&self, timeout: Option<f64>) -> Op {

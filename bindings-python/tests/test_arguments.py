@@ -171,7 +171,7 @@ def test_no_paths(client: Client) -> None:
         client.multi_mutex([])
 
 
-@pytest.mark.parametrize("scheme", ["other", "", "Curator", "\ud800", None, 7], ids=repr)
+@pytest.mark.parametrize("scheme", ["other", "", "Curator", "\ud800", 7], ids=repr)
 def test_schemes(client: Client, scheme: Any) -> None:
     refused(lambda: client.mutex("/lock", scheme=scheme), name="scheme ")
     refused(lambda: client.reentrant_mutex("/lock", scheme=scheme), name="scheme ")

@@ -53,7 +53,8 @@ def test_a_repair_replaces_text(client: Client) -> None:
 
 def test_digits_are_not_the_permits_of_a_semaphore(client: Client, kazoo: KazooClient) -> None:
     kazoo.create("/seats", b"1000")
-    client.semaphore("/seats", 1000).acquire(timeout=TIMEOUT).release()
+    with pytest.raises(zkcoord.InvalidArgument, match="kazoo's Semaphore"):
+        client.semaphore("/seats", 1000).acquire(timeout=TIMEOUT)
     assert kazoo.get("/seats")[0] == b"1000"
 
 
@@ -84,8 +85,9 @@ def test_a_persistent_child_that_ends_in_digits_is_no_contender(client: Client, 
 def test_other_locks_still_exclude(client: Client, kazoo: KazooClient, prefix: str, ephemeral: bool) -> None:
     kazoo.create("/lock/INV-0000000000", makepath=True)
     node = kazoo.create(f"/lock/{prefix}", ephemeral=ephemeral, sequence=True)
-    assert client.mutex("/lock").try_acquire(timeout=TIMEOUT) is None
-    client.mutex("/lock").acquire(timeout=TIMEOUT, on_queued=lambda *_: kazoo.delete_async(node)).release()
+    mutex = client.mutex("/lock", scheme="curator")
+    assert mutex.try_acquire(timeout=TIMEOUT) is None
+    mutex.acquire(timeout=TIMEOUT, on_queued=lambda *_: kazoo.delete_async(node)).release()
 
 
 @pytest.mark.parametrize(

@@ -226,11 +226,11 @@ def test_a_nested_acquire_that_fails_in_the_outage_leaves_a_retained_node_alone(
         assert again.token > guard.token
 
 
-@pytest.mark.parametrize("kind", ["reentrant", "write"])
+@pytest.mark.parametrize("kind", ["reentrant", "read"])
 def test_entering_a_bare_guard_again_after_a_seen_loss_is_warned(proxied, holder, caplog, kind):
     caplog.set_level(logging.WARNING)
     nested, bare = (
-        holder.reentrant_mutex(path) if kind == "reentrant" else holder.rw_lock(path).write
+        holder.reentrant_mutex(path) if kind == "reentrant" else holder.rw_lock(path).read
         for path in ("/nested", "/bare")
     )
     lost, kept = holder.mutex("/lost").acquire(timeout=TIMEOUT), bare.acquire(timeout=TIMEOUT)

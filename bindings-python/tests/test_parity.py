@@ -42,7 +42,7 @@ NOT_AWAITED = {
     "Election": {"leave", "on_change", "resign", "watch"},
     "Group": {"watch"},
     "GroupWatch": {"close"},
-    "Guard": {"cancel_on_loss", "check", "max_hold", "on_lost", "on_revoke"},
+    "Guard": {"cancel_on_loss", "check", "max_hold", "on_lost", "on_revoke", "token_of"},
     "LeaderWatch": {"close"},
     "Lost": {"is_set"},
     "Membership": {"on_change"},

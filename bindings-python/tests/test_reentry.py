@@ -1,4 +1,4 @@
-"""A thread that re-enters another request's lock warns, and real nesting does not. Warnings are errors here."""
+"""A thread re-enters a lock only where the program has asked for that, and never another request's."""
 
 import asyncio
 from collections.abc import Iterator
@@ -8,23 +8,17 @@ from contextvars import Context, copy_context
 
 import pytest
 from conftest import TIMEOUT, Sandbox
-from zkcoord import Client, Guard, Mutex
-from zkcoord._interpreter import stack
+from zkcoord import AcquireTimeout, Client, Guard, Mutex, WouldDeadlock, aio
 
 
-@pytest.fixture(autouse=True)
-def _forget_warnings() -> None:
-    stack._reported.clear()
-
-
-@pytest.fixture(params=["reentrant", "write"])
-def lock(request: pytest.FixtureRequest, client: Client) -> Mutex:
-    return client.rw_lock("/lock").write if request.param == "write" else client.reentrant_mutex("/lock")
+@pytest.fixture
+def lock(client: Client) -> Mutex:
+    return client.reentrant_mutex("/lock")
 
 
 @contextmanager
 def dependency(lock: Mutex) -> Iterator[Guard]:
-    with lock.acquire(TIMEOUT) as guard:
+    with lock.acquire(0) as guard:
         yield guard
 
 
@@ -40,40 +34,83 @@ def use(lock: Mutex) -> int:
         return guard.token
 
 
-def test_requests_that_share_a_pool_thread_warn(lock: Mutex) -> None:
+def test_requests_that_share_a_pool_thread_are_refused(sandbox: Sandbox, lock: Mutex) -> None:
     use(lock)  # the requests inherit a context that once held the lock
-    with pytest.warns(RuntimeWarning, match=r"lock /lock has two holders.*zkcoord\.aio") as caught:
-        overlap(lock, lock, lock)
-    assert [each.filename for each in caught] == [__file__]
-
-
-def test_one_place_warns_once_for_all_keys(client: Client) -> None:
-    with pytest.warns(RuntimeWarning, match="/orders/1") as caught:
-        overlap(*(client.reentrant_mutex(f"/orders/{key}") for key in "112233"))
-    assert len(caught) == 1
-
-
-def test_a_reader_warns_only_beside_a_writer(client: Client) -> None:
-    sides = client.rw_lock("/lock")
-    overlap(sides.read, sides.read)
-    with pytest.warns(RuntimeWarning, match="two holders"):
-        overlap(sides.write, sides.read)
-
-
-def test_a_warning_that_is_an_error_refuses_the_lock_every_time(sandbox: Sandbox, lock: Mutex) -> None:
     for _ in range(2):
-        with pytest.raises(RuntimeWarning, match="two holders"):
+        with pytest.raises(WouldDeadlock, match=r"lock /lock: .*another request.*zkcoord\.aio"):
             overlap(lock, lock)
         sandbox.await_children("/lock", 0)
 
 
-async def test_tasks_that_share_a_blocking_lock_warn(lock: Mutex) -> None:
-    async def request() -> None:
-        with lock.try_acquire(TIMEOUT):
-            await asyncio.sleep(0)
+def test_requests_that_share_a_pool_thread_wait_for_a_writer(sandbox: Sandbox, client: Client) -> None:
+    sides = client.rw_lock("/lock")
+    overlap(sides.read, sides.read)
+    for first, second in [(sides.write, sides.write), (sides.write, sides.read), (sides.read, sides.write)]:
+        with pytest.raises(AcquireTimeout, match="has acquired it itself"):
+            overlap(first, second)
+        sandbox.await_children("/lock", 0)
 
-    with pytest.warns(RuntimeWarning, match="two holders"):
-        await asyncio.gather(request(), request())
+
+@pytest.mark.parametrize("kind", ["reentrant", "write"])
+async def test_tasks_do_not_share_a_blocking_lock(client: Client, kind: str) -> None:
+    lock = client.rw_lock("/lock").write if kind == "write" else client.reentrant_mutex("/lock")
+
+    async def request() -> bool:
+        if guard := lock.try_acquire(TIMEOUT):
+            with guard:
+                await asyncio.sleep(0)
+        return guard is not None
+
+    assert await asyncio.gather(request(), request()) == [True, False]
+
+
+def test_a_write_lock_is_shared_only_inside_its_own_block(client: Client) -> None:
+    sides, other = client.rw_lock("/lock"), client.rw_lock("/other").write
+    bare = sides.write.acquire(TIMEOUT)
+    assert sides.write.try_acquire() is None
+    assert sides.read.try_acquire() is None
+    with bare, ThreadPoolExecutor(1) as pool:
+        assert use(client.rw_lock("/lock").write) == bare.token
+        assert pool.submit(copy_context().run, sides.write.try_acquire).result() is None
+        unshared = other.acquire(TIMEOUT)
+        assert other.try_acquire() is None
+        unshared.release()
+        with pytest.raises(WouldDeadlock):
+            client.multi_mutex(["/a", "/lock"]).acquire()
+        downgraded = sides.read.acquire(TIMEOUT)
+    with sides.read as joined, pytest.raises(WouldDeadlock):
+        assert joined.node == downgraded.node
+        sides.write.acquire()
+    downgraded.release()
+
+
+def test_a_worker_that_enters_a_guard_can_nest(client: Client) -> None:
+    write = client.rw_lock("/lock").write
+
+    def work(guard: Guard) -> bool:
+        with guard:
+            return use(write) == guard.token
+
+    with ThreadPoolExecutor(1) as pool:
+        assert pool.submit(work, write.acquire(TIMEOUT)).result(TIMEOUT)
+
+
+async def test_a_child_task_does_not_share_a_write_lock(sandbox: Sandbox) -> None:
+    async with aio.connect(sandbox.hosts) as client:
+        write = client.rw_lock("/lock").write
+        bare = await write.acquire()
+        assert await write.try_acquire() is None
+        async with bare, write.acquire(timeout=0) as inner:
+            assert inner.token == bare.token
+            assert await asyncio.create_task(write.try_acquire()) is None
+
+
+def test_a_decorated_writer_can_recurse(client: Client) -> None:
+    @client.rw_lock("/lock").write.locked(timeout=0)
+    def depth(levels: int) -> int:
+        return levels and depth(levels - 1) + 1
+
+    assert depth(3) == 3
 
 
 def test_nesting_is_silent_in_any_context(lock: Mutex) -> None:

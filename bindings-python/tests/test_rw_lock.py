@@ -32,9 +32,9 @@ def test_a_thread_acquires_a_side_again(sandbox: Sandbox, client: Client) -> Non
 
 def test_a_thread_can_downgrade_but_not_upgrade(sandbox: Sandbox, client: Client) -> None:
     lock, other = client.rw_lock("/lock"), sandbox.client().rw_lock("/lock")
-    writing = lock.write.acquire()
-    with lock.read.acquire(timeout=20) as reading:
-        writing.release()
+    with lock.write as writing:
+        reading = lock.read.acquire(timeout=20)
+    with reading:
         assert reading.token == writing.token
         assert other.write.try_acquire() is None
         with other.read.acquire(timeout=20), pytest.raises(zkcoord.WouldDeadlock, match="/lock"):

@@ -25,7 +25,7 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
 
         both = client.multi_mutex(["/accounts/7", "/accounts/12"])
         with both.acquire(timeout=5) as guard:
-            move_money(fence=guard.token)
+            move_money(fences=[guard.token_of("/accounts/7"), guard.token_of("/accounts/12")])
     """
 
     def acquire(
@@ -46,7 +46,8 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
             on_queued: A function that is called with the position in the queue of the mutex that is waited for.
 
         Returns:
-            One guard for all of them, which is lost if one of them is lost. Its token is that of the first path.
+            One guard for all of them, which is lost if one of them is lost. Each path has its own token:
+            see :meth:`Guard.token_of() <zkcoord.Guard.token_of>`.
 
         Raises:
             AcquireTimeout: It timed out; none of them is held. Also a ``TimeoutError``.

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from datetime import timedelta
 
-from zkcoord import _arguments, _zkcoord
+from zkcoord import _arguments
 from zkcoord._arguments.acquire_options import checked
 from zkcoord._blocking.lock import Lock
-from zkcoord._blocking.reentry import check_reentry
+from zkcoord._blocking.reentry import admit, held_for_another_request
 from zkcoord._operations.locks import MutexOperations
 from zkcoord._runtime.owner import current_greenlet
 from zkcoord.contender import Queue
@@ -55,6 +55,7 @@ class Mutex(MutexOperations, Lock):
 
         Raises:
             AcquireTimeout: It timed out, or too many callers wait already. Also a ``TimeoutError``.
+            InvalidArgument: It has met a node of kazoo, and no ``scheme`` was named.
             NotAuthorized: An ACL refused.
             QuotaExceeded: The servers refused because of a quota.
             SequenceExhausted: The sequence numbers of the lock's directory are used up.
@@ -71,10 +72,10 @@ class Mutex(MutexOperations, Lock):
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
         guard = self._acquire(
-            given, limit, lambda options: self._native.acquire(limit, options, current_greenlet())
+            given, limit, lambda options: self._for_call().acquire(limit, options, current_greenlet())
         )
-        if self._is_reentrant():
-            check_reentry(guard, self._subject)
+        if self._subject[0] == "reentrant_mutex" and not admit(guard, self._subject):
+            raise held_for_another_request(self._subject)
         return guard
 
     def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
@@ -94,9 +95,11 @@ class Mutex(MutexOperations, Lock):
                 with guard:
                     write_report(fence=guard.token)
         """
-        guard = self._try_acquire(self._native.try_acquire(_arguments.timeout(timeout), current_greenlet()))
-        if guard is not None and self._is_reentrant():
-            check_reentry(guard, self._subject)
+        guard = self._try_acquire(
+            self._for_call().try_acquire(_arguments.timeout(timeout), current_greenlet())
+        )
+        if guard is not None and self._subject[0] == "reentrant_mutex" and not admit(guard, self._subject):
+            return None
         return guard
 
     def inspect(self, timeout: float | timedelta | None = None) -> Queue:
@@ -124,4 +127,4 @@ class Mutex(MutexOperations, Lock):
         return self._inspect(timeout).wait()
 
     def _is_reentrant(self) -> bool:
-        return isinstance(self._native, _zkcoord.ReentrantMutex) or self._native.is_reentrant()
+        return self._subject[0] != "mutex"

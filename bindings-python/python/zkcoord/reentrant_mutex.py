@@ -12,9 +12,9 @@ class ReentrantMutex(Mutex):
     the same client made for the path. The lock is released when the last of the guards is released, by any thread. A
     lost lock does not count as held: its guards stay lost, and :meth:`acquire` queues again.
 
-    The owner is the thread, or the greenlet where there are greenlets. Tasks of asyncio that run in one thread would
-    all be granted the lock, and so would requests whose FastAPI ``def`` dependencies share a pool thread. Both cause a
-    ``RuntimeWarning``: use :mod:`zkcoord.aio` there. Towards all other clients it is an ordinary mutex.
+    The owner is the thread, or the greenlet where there are greenlets. Tasks of asyncio share a thread, and so can
+    requests with FastAPI ``def`` dependencies. While one of them holds the lock, the others get
+    :class:`~zkcoord.WouldDeadlock`: use :mod:`zkcoord.aio` there. Towards all other clients it is an ordinary mutex.
 
     Example::
 

@@ -11,11 +11,12 @@ class RwLock(RwLockSides[Mutex]):
 
     Readers and writers share one queue, in order of arrival: readers that arrive after a writer wait for it.
 
-    A thread acquires a side that it already holds at once, without a request. While it holds the write side it may
-    acquire the read side and then release the write side; nobody writes in between. While it holds only the read side,
-    acquiring the write side raises :class:`~zkcoord.WouldDeadlock`, because two such threads would wait for each other.
-    The owner is the thread that acquired, even if another thread has the guard. So, like a
-    :class:`~zkcoord.ReentrantMutex`, it does not separate tasks or requests that share a thread.
+    Inside a ``with`` block of the write side, the same thread or task acquires either side at once. It may keep the read
+    guard beyond the block; nobody writes in between. Inside a block of the read side, acquiring the write side raises
+    :class:`~zkcoord.WouldDeadlock`, because two such threads would wait for each other.
+
+    Any other call waits like that of another program, because an earlier guard may have gone to a worker. Only a reader
+    joins a read lock that its own thread has acquired.
 
     On the same path it works with Curator's ``InterProcessReadWriteLock`` or, with ``scheme="kazoo"``, with kazoo's
     ``ReadLock`` and ``WriteLock``.

@@ -210,6 +210,11 @@ def function(name: str, value: _Function) -> _Function:
     return value
 
 
+def scheme(value: str | None) -> str | None:
+    """Checks the name of a scheme, if one is given."""
+    return None if value is None else text("scheme", value)
+
+
 def labels(identity: str | None, name: str | None) -> _zkcoord._Labels:
     """Checks the identity and the name of a lock."""
     return {

@@ -121,6 +121,6 @@ class Lock(LockAdvice, Block[Guard]):
         return guard
 
     def _in_loop(self, loop: AbstractEventLoop, permits: int) -> LoopAcquire | None:
-        if self._is_reentrant():
-            return None  # the tasks of a thread share such a lock, of which reentry.py warns
+        if self._subject[0] in ("reentrant_mutex", "read_lock"):
+            return None  # neither waits for another guard of the same thread
         return LoopAcquire(loop, cast("ClientOperations", self._client)._hosts, self._subject, permits)

@@ -1,7 +1,7 @@
-"""Warns when a thread re-enters a lock that it holds for another request.
+"""Keeps a thread from re-entering a lock that it holds for another request.
 
-A reentrant lock belongs to a thread. A pool or an event loop may leave one request inside its block and start the
-next, which is then granted the same lock. Two signs tell real nesting from that, and either is enough:
+A reentrant mutex belongs to a thread. A pool or an event loop may leave one request inside its block and start the
+next, which would then be granted the same lock. Two signs tell real nesting from that, and either is enough:
 
 1. The :mod:`contextvars` context is the one that acquired the lock, or a later copy of it. Each request has its own.
 2. A function that was running at the acquire has moved on to another line. A pool or an event loop starts every
@@ -14,14 +14,15 @@ import weakref
 from contextvars import ContextVar
 from typing import NamedTuple, TypeAlias
 
-from zkcoord._interpreter.stack import Lines, current_lines, warn_once
+from zkcoord._interpreter.stack import Lines, current_lines
 from zkcoord._runtime.owner import current_thread
 from zkcoord._runtime.spans import Subject
+from zkcoord.errors import WouldDeadlock
 from zkcoord.guard import Guard
 
 # The owner, client, path and token, which all guards of one grant share.
 _Grant: TypeAlias = tuple[int, int, str, int]
-# The number of frames from a helper of check_reentry up to the method that acquires.
+# The number of frames from a helper of admit up to the method that acquires.
 _ACQUIRE_DEPTH = 2
 
 
@@ -42,24 +43,25 @@ _holders: dict[_Grant, _Holder] = {}
 _acquired: ContextVar[tuple[_Grant, ...]] = ContextVar("zkcoord grants", default=())
 
 
-def check_reentry(guard: Guard, subject: Subject) -> None:
-    """Records a new guard of a reentrant or read/write lock, or warns if it shares another request's exclusive lock."""
-    kind, _, path = subject
-    grant = current_thread(), id(guard._client), path, guard.token
+def admit(guard: Guard, subject: Subject) -> bool:
+    """Records a new guard of a reentrant mutex. If it shares another request's lock, releases it and returns ``False``."""
+    grant = current_thread(), id(guard._client), subject[2], guard.token
     holder = _holders.get(grant)
     if holder is None or not holder.is_active():
-        if kind != "read_lock":
-            _record(grant, guard)
+        _record(grant, guard)
     elif grant not in _acquired.get() and not holder.has_moved_on():
-        try:
-            warn_once(
-                f"lock {path} has two holders: this thread already holds it for another request or task, and the lock "
-                "is reentrant for its thread; acquire and release it within one plain function, such as the route, "
-                "or use zkcoord.aio in an `async def` dependency or task"
-            )
-        except RuntimeWarning:
-            guard.release()
-            raise
+        guard.release()
+        return False
+    return True
+
+
+def held_for_another_request(subject: Subject) -> WouldDeadlock:
+    """Returns the error for a guard that :func:`admit` has refused."""
+    return WouldDeadlock(
+        f"lock {subject[2]}: this thread already holds it for another request or task, and a reentrant mutex belongs to "
+        "its thread; acquire and release it within one plain function, such as the route, or use a plain mutex, or "
+        "zkcoord.aio in an `async def` dependency or task"
+    )
 
 
 def _record(grant: _Grant, guard: Guard) -> None:

@@ -29,7 +29,7 @@ class ElectionFactory(Generic[_Election]):
     _election_class: Callable[[_zkcoord.Election, _Client, str], _Election]
 
     def election(
-        self, path: str, *, scheme: Scheme = "curator", identity: str | None = None, name: str | None = None
+        self, path: str, *, scheme: Scheme | None = None, identity: str | None = None, name: str | None = None
     ) -> _Election:
         """Returns an election of one leader among all clients of ``path``. Makes no request.
 
@@ -37,6 +37,7 @@ class ElectionFactory(Generic[_Election]):
             path: The directory of the election, below the chroot; created if it is missing.
             scheme: The node names to use. ``"curator"``: elects one leader together with Curator's ``LeaderSelector``;
                 ``"kazoo"``: together with kazoo's ``Election``. All candidates must use the same scheme.
+                ``None``: as for :meth:`mutex`.
             identity: The text by which ``leader()`` names this candidate, such as its address. ``None``: that of
                 the client.
             name: Its label in metrics.
@@ -50,7 +51,7 @@ class ElectionFactory(Generic[_Election]):
         """
         native = self._native.election(
             _arguments.text("path", path),
-            _arguments.text("scheme", scheme),
+            _arguments.scheme(scheme),
             _arguments.labels(identity, name),
         )
         return self._election_class(native, self, path)

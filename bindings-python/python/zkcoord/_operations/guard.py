@@ -15,7 +15,7 @@ from zkcoord._operations.base import PublicObject, public_name
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.dropped_guards import dropped_guards
 from zkcoord._runtime.listeners import Listeners
-from zkcoord._runtime.owner import FunctionScope, enclosing_functions
+from zkcoord._runtime.owner import FunctionScope, Ownership, enclosing_functions
 from zkcoord.errors import ForkedError
 
 _T = TypeVar("_T")
@@ -41,6 +41,22 @@ class GuardOperations(PublicObject):
         Some guards of one client share a token: docs/guarantees.md lists them.
         """
         return self._native.token
+
+    def token_of(self, path: str) -> int:
+        """Returns the fencing token of the lock at ``path``.
+
+        Each lock of a multi-mutex has its own, and :attr:`token` fences only the first.
+
+        Raises:
+            InvalidArgument: The guard holds no mutex or read/write lock at ``path``.
+            ForkedError: This process is a child of the one that acquired the lock.
+
+        Example::
+
+            with client.multi_mutex(["/accounts/7", "/accounts/12"]) as guard:
+                debit(7, fence=guard.token_of("/accounts/7"))
+        """
+        return self._native.token_of(_arguments.text("path", path))
 
     @property
     def due(self) -> datetime | None:
@@ -161,7 +177,7 @@ class GuardOperations(PublicObject):
 
     def _start(self, announce: Callable[[list[int], int, _T], None], argument: _T) -> None:
         self._is_bare = False  # an exit stack loads __enter__ from the class
-        callers, self._scope = enclosing_functions(), FunctionScope()
+        callers, self._scope = enclosing_functions(), FunctionScope(self._ownership())
         try:
             self.check()
             self._scope.enter()
@@ -171,6 +187,11 @@ class GuardOperations(PublicObject):
             self._native.abandon()
             self._note_released()
             raise
+
+    def _ownership(self) -> Ownership | None:
+        if (owner := self._native.owner) is None:
+            return None
+        return Ownership(cast("ClientOperations", self._client)._native, self.node.rpartition("/")[0], owner)
 
     def _set_data(
         self, path: str, data: bytes | bytearray | memoryview, version: int, timeout: float | timedelta | None

@@ -4,13 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from datetime import timedelta
-from typing import Generic, Self, TypeVar
+from typing import TYPE_CHECKING, Generic, Self, TypeVar, cast
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._operations.base import PublicObject, RecipeWithStats, public_name
+from zkcoord._runtime.owner import enclosing_owner
 from zkcoord._runtime.spans import Subject
 from zkcoord.contender import Contender, Queue
 from zkcoord.literals import Scheme
+
+if TYPE_CHECKING:
+    from zkcoord._operations.client import ClientOperations
 
 _Mutex = TypeVar("_Mutex")
 _ReentrantMutex = TypeVar("_ReentrantMutex")
@@ -35,7 +39,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         self,
         path: str,
         *,
-        scheme: Scheme = "curator",
+        scheme: Scheme | None = None,
         handoff: int = 0,
         linger: float | timedelta = 0.0,
         identity: str | None = None,
@@ -46,7 +50,8 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         Args:
             path: The directory of the lock, below the chroot, like ``"/locks/report"``; created if it is missing.
             scheme: The node names to use, which decide the libraries that the lock excludes: ``"curator"`` (also
-                go-zookeeper) or ``"kazoo"``. All clients of the path must use the same scheme.
+                go-zookeeper) or ``"kazoo"``. All clients of the path must use the same scheme. ``None``: Curator's
+                names, but an acquire that meets a node of kazoo raises :class:`~zkcoord.InvalidArgument`.
             handoff: How many times in a row the threads or tasks of this client may hand the lock to each other without
                 a request before other clients get their turn. Guards handed over share one token, so the token does not
                 fence one of them off from the next. With 0 every acquisition queues on the server, in order of arrival.
@@ -74,7 +79,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         return self._mutex_class(native, self, path, ("mutex", name, path))
 
     def reentrant_mutex(
-        self, path: str, *, scheme: Scheme = "curator", identity: str | None = None, name: str | None = None
+        self, path: str, *, scheme: Scheme | None = None, identity: str | None = None, name: str | None = None
     ) -> _ReentrantMutex:
         """Returns a lock at ``path`` that its owner, a thread or a task, may acquire again. Makes no request.
 
@@ -98,14 +103,13 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         return self._reentrant_mutex_class(native, self, path, ("reentrant_mutex", name, path))
 
     def rw_lock(
-        self, path: str, *, scheme: Scheme = "curator", identity: str | None = None, name: str | None = None
+        self, path: str, *, scheme: Scheme | None = None, identity: str | None = None, name: str | None = None
     ) -> _RwLock:
         """Returns a read/write lock at ``path``. Makes no request.
 
         Args:
             path: The directory of the lock, below the chroot; created if it is missing.
-            scheme: The node names to use: ``"curator"`` or ``"kazoo"``. All clients of the path must use the same
-                scheme.
+            scheme: As for :meth:`mutex`.
             identity: As for :meth:`mutex`.
             name: As for :meth:`mutex`.
 
@@ -154,7 +158,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         self,
         paths: Iterable[str],
         *,
-        scheme: Scheme = "curator",
+        scheme: Scheme | None = None,
         identity: str | None = None,
         name: str | None = None,
     ) -> _MultiMutex:
@@ -172,11 +176,11 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
         Example::
 
             with client.multi_mutex(["/accounts/7", "/accounts/12"]).acquire(timeout=5) as guard:
-                move_money(fence=guard.token)
+                move_money(fences=[guard.token_of("/accounts/7"), guard.token_of("/accounts/12")])
         """
         checked = _arguments.texts("paths", paths)
         native = self._native.multi_mutex(
-            checked, _arguments.text("scheme", scheme), _arguments.labels(identity, name)
+            checked, _arguments.scheme(scheme), _arguments.labels(identity, name)
         )
         return self._multi_mutex_class(
             native, self, " ".join(checked), ("multi_mutex", name, ", ".join(checked))
@@ -185,6 +189,16 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
 
 class MutexOperations(RecipeWithStats[_zkcoord.Mutex | _zkcoord.ReentrantMutex]):
     """The operations of a mutex, except for acquiring it."""
+
+    _subject: Subject
+
+    def _for_call(self) -> _zkcoord.Mutex | _zkcoord.ReentrantMutex:
+        """Returns the native lock. Inside a block of the same read/write lock, it has the owner of that block."""
+        kind, _, path = self._subject
+        if kind not in ("read_lock", "write_lock"):
+            return self._native
+        owner = enclosing_owner(cast("ClientOperations", self._client)._native, path)
+        return self._native if owner is None else cast("_zkcoord.Mutex", self._native).owned_by(owner)
 
     def _inspect(self, timeout: float | timedelta | None) -> _zkcoord.Op[Queue]:
         return self._native.inspect(_arguments.timeout(timeout)).then(_queue)
@@ -218,5 +232,5 @@ def _queue(found: _zkcoord._Fields) -> Queue:
     return Queue((Contender(**contender) for contender in found["contenders"]), found["warnings"])
 
 
-def _path_and_scheme(path: str, scheme: str) -> tuple[str, str]:
-    return _arguments.text("path", path), _arguments.text("scheme", scheme)
+def _path_and_scheme(path: str, scheme: str | None) -> tuple[str, str | None]:
+    return _arguments.text("path", path), _arguments.scheme(scheme)

@@ -7,7 +7,7 @@ import sys
 import threading
 import weakref
 from contextvars import ContextVar
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -62,11 +62,42 @@ def enclosing_functions() -> list[int]:
     return [scope.owner for scope in _scopes.get()]
 
 
+class Ownership(NamedTuple):
+    """A read/write lock, and the owner that holds it for a block."""
+
+    client: object
+    path: str
+    owner: int
+
+
+def enclosing_owner(client: object, path: str) -> int | None:
+    """Returns the owner of a read/write lock if the caller is inside a block of it, in the same thread and task."""
+    for scope in _scopes.get():
+        held = scope._ownership
+        if (
+            held
+            and held.path == path
+            and held.client is client
+            and not scope._has_ended
+            and scope._runner == _runner()
+        ):
+            return held.owner
+    return None
+
+
+def _runner() -> tuple[int, int | None]:
+    """Returns the numbers of the current thread and task. A child task inherits the context, but runs concurrently."""
+    task = (loop := running_loop()) and sys.modules["asyncio"].current_task(loop)
+    return current_thread(), number_of(task) if task else None
+
+
 class FunctionScope:
     """Marks the code of one call of a function, or of one block, for :func:`enclosing_functions`."""
 
-    def __init__(self) -> None:
+    def __init__(self, ownership: Ownership | None = None) -> None:
         self.owner = next(_numbers)
+        self._ownership = ownership
+        self._runner = ownership and _runner()
         self._has_ended = False
 
     def enter(self) -> None:

@@ -24,7 +24,7 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
 
         both = client.multi_mutex(["/accounts/7", "/accounts/12"])
         async with both.acquire(timeout=5) as guard:
-            await move_money(fence=guard.token)
+            await move_money(fences=[guard.token_of("/accounts/7"), guard.token_of("/accounts/12")])
     """
 
     def acquire(

@@ -45,7 +45,7 @@ class Mutex(MutexOperations, Lock):
                 await write_report(fence=guard.token)
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
-        return self._acquire(given, lambda options: self._native.acquire(limit, options, owner()))
+        return self._acquire(given, lambda options: self._for_call().acquire(limit, options, owner()))
 
     async def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires the lock if it is free. Returns ``None`` if it is not. As :meth:`zkcoord.Mutex.try_acquire`.
@@ -56,7 +56,7 @@ class Mutex(MutexOperations, Lock):
                 async with guard:
                     await write_report(fence=guard.token)
         """
-        return await self._try_acquire(self._native.try_acquire(_arguments.timeout(timeout), owner()))
+        return await self._try_acquire(self._for_call().try_acquire(_arguments.timeout(timeout), owner()))
 
     async def inspect(self, timeout: float | timedelta | None = None) -> Queue:
         """Returns the holders and waiters of the lock, in order. As :meth:`zkcoord.Mutex.inspect`."""

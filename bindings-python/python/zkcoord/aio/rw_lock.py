@@ -9,7 +9,7 @@ from zkcoord.aio.mutex import Mutex
 class RwLock(RwLockSides[Mutex]):
     """A lock that several readers or one writer hold: :class:`zkcoord.RwLock` for asyncio.
 
-    Made by ``client.rw_lock(path)``. The owner of a side is the task that acquired it.
+    Made by ``client.rw_lock(path)``. A lock is shared only inside its own ``async with`` block, by the same task.
 
     Attributes:
         read: The side that several owners may hold at once.

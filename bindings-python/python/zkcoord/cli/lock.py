@@ -100,7 +100,7 @@ def add_to(commands: options.Commands) -> None:
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
     command.check(given)
-    if given.permits and given.scheme != "curator":
+    if given.permits and given.scheme == "kazoo":
         raise InvalidArgument(f"--scheme {given.scheme}: semaphores support only the scheme curator")
     if given.take > (given.permits or 1):
         raise InvalidArgument(f"--take {given.take}: must be at most {given.permits or 1}, see --permits")

@@ -126,8 +126,7 @@ def add_scheme(parser: Parser) -> None:
     parser.add_argument(
         "--scheme",
         choices=("curator", "kazoo"),
-        default="curator",
-        help="which library's node names to use; default: curator",
+        help="which library's node names to use; default: Curator's, but fail on meeting kazoo",
     )
 
 
