@@ -44,13 +44,13 @@ export declare class Client {
   /** Core's `Client::on_state`, with the names of the states. */
   onState(listener: number): Outcome<Subscription>
   /** Core's `Client::mutex`; fails at once if an argument is invalid. */
-  mutex(path: string, scheme: string, handoff: number, linger: number, labels: Labels): Outcome<Lock>
+  mutex(path: string, scheme: string | undefined | null, handoff: number, linger: number, labels: Labels): Outcome<Lock>
   /** Core's `Client::reentrant_mutex`; fails at once if an argument is invalid. */
-  reentrantMutex(path: string, scheme: string, labels: Labels): Outcome<Lock>
+  reentrantMutex(path: string, scheme: string | undefined | null, labels: Labels): Outcome<Lock>
   /** Core's `Client::rw_lock`; fails at once if an argument is invalid. */
-  rwLock(path: string, scheme: string, labels: Labels): Outcome<RwLock>
+  rwLock(path: string, scheme: string | undefined | null, labels: Labels): Outcome<RwLock>
   /** Core's `Client::multi_mutex`; fails at once if an argument is invalid. */
-  multiMutex(paths: Array<string>, scheme: string, labels: Labels): Outcome<Lock>
+  multiMutex(paths: Array<string>, scheme: string | undefined | null, labels: Labels): Outcome<Lock>
   /** Core's `Client::semaphore`; fails at once if an argument is invalid. */
   semaphore(path: string, permits: number, labels: Labels): Outcome<Lock>
   /** Core's `Client::request_revoke`. */
@@ -80,7 +80,7 @@ export declare class Client {
   /** Core's `Client::group`; fails at once if the path is invalid. */
   group(path: string): Outcome<Group>
   /** Core's `Client::election`; fails at once if an argument is invalid. */
-  election(path: string, scheme: string, labels: Labels): Outcome<Election>
+  election(path: string, scheme: string | undefined | null, labels: Labels): Outcome<Election>
   /** Core's `Client::shards`; fails at once if an argument is invalid. */
   shards(path: string, count: number, labels: Labels): Outcome<Shards>
   /** Core's `Client::close`. */
@@ -171,6 +171,8 @@ export declare class Guard {
   get due(): number | null
   /** Core's `Guard::tokens`. */
   get tokens(): Outcome<NodeToken[]>
+  /** Core's `Guard::token_of`. */
+  tokenOf(path: string): Outcome<bigint>
   /** Core's `Guard::node`. */
   get node(): string
   /** Core's `Guard::is_held`. */

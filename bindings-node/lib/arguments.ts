@@ -7,7 +7,7 @@ import { isDate, isGeneratorFunction, isGeneratorObject, isMap, isPromise, isUin
 
 import native from '../native.cjs'
 import { type ArgumentKind, argumentError, type InvalidArgumentError } from './error.js'
-import { warnIfLazy } from './lazy_result.js'
+import { refuseIfLazy } from './lazy_result.js'
 
 /**
  * Makes the error for an argument that is not acceptable.
@@ -120,7 +120,7 @@ export function callable<F>(argument: string, value: F): F {
  * @internal
  */
 export function finished<T>(argument: string, result: T): T {
-  warnIfLazy(argument, result)
+  refuseIfLazy(argument, result)
   return notGenerator(argument, result)
 }
 

@@ -11,8 +11,12 @@ import type { Limits } from './options.js'
 // Read now, before a test can fake them.
 const { setImmediate } = timers
 const { setTimeout, clearTimeout } = globalThis
-/** Node fires a longer timer at once. */
-const LONGEST_TIMER = 2 ** 31 - 1
+/**
+ * Node fires a longer timer at once.
+ *
+ * @internal
+ */
+export const LONGEST_TIMER = 2 ** 31 - 1
 const closes = new Set<Promise<unknown>>()
 
 /**

@@ -151,6 +151,21 @@ export class Guard {
   }
 
   /**
+   * Returns the fencing token of the lock at `path`. Each lock of a {@link MultiMutex} has its own, and {@link Guard.token} fences
+   * only the first.
+   *
+   * @throws {@link InvalidArgumentError} if the guard holds no mutex or read/write lock at `path`
+   *
+   * @example
+   * ```ts
+   * await client.multiMutex(['/accounts/7', '/accounts/12']).run((guard) => debit(7, guard.tokenOf('/accounts/7')))
+   * ```
+   */
+  tokenOf(path: string): bigint {
+    return unwrap(this.#native.tokenOf(check.text('path', path)))
+  }
+
+  /**
    * The time in milliseconds for which the lock is certainly held if no server answers from now on; `0` if it is not held any
    * more. Costs no round trip. While servers commit writes promptly, it stays above 3/8 of the session timeout.
    *
@@ -327,7 +342,8 @@ export class Guard {
    * @internal
    */
   static onEnd(guard: Guard, callback: () => void): void {
-    guard.#onEnd = callback
+    if (guard.#listener) guard.#onEnd = callback
+    else callback()
   }
 
   /**
@@ -348,6 +364,7 @@ export class Guard {
     unlisten(this.#listener)
     this.#listener = 0
     this.#onEnd?.()
+    this.#onEnd = undefined
     this.#lossHandler?.end()
   }
 

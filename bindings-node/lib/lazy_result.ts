@@ -3,24 +3,22 @@
 import { Readable } from 'node:stream'
 import { isProxy } from 'node:util/types'
 
-const reported = new Set<string>()
+import { argumentError } from './error.js'
 
 /**
- * Warns once of Observables, and once of streams. It does not refuse them, because a function may open a stream under its lock on
- * purpose.
+ * Refuses an Observable, and a stream that has not ended.
  *
  * @internal
  */
-export function warnIfLazy(argument: string, result: unknown): void {
+export function refuseIfLazy(argument: string, result: unknown): void {
   // A proxy may claim to have every property, or throw for one that it lacks.
   if (typeof result !== 'object' || result === null || isProxy(result)) return
   const kind = lazyKind(result as Candidate)
-  if (!kind || reported.has(kind)) return
-  reported.add(kind)
+  if (!kind) return
   const message =
-    `${argument} returned ${kind}, whose work goes on after the lock is released: await its end in the function. ` +
+    `${argument}: returned ${kind}, whose work would go on after the lock is released: await its end in the function. ` +
     'If it needs no lock, return it inside an object'
-  process.emitWarning(message, { type: 'ZkcoordWarning', code: 'ZKCOORD_LAZY_RESULT' })
+  throw argumentError(message, { name: argument, kind: 'type' })
 }
 
 /** Recognized by their members, so that no module has to be loaded, and streams from other packages count too. */

@@ -4,10 +4,13 @@ import type { Lock, Guard as NativeGuard, Pending } from '../native.cjs'
 import type { CheckedAcquireOptions } from './acquire_options.js'
 import { throwAfterClose } from './closing.js'
 import { defer } from './defer.js'
+import { AcquireTimeoutError } from './error.js'
 import { listen, unlisten } from './events.js'
 import { Guard, UNDO_TIMEOUT } from './guard.js'
+import { enclosingShares, Share, shares, shareToJoin } from './nesting.js'
 import { settle } from './op.js'
 import type { CheckedCallOptions } from './options.js'
+import { currentOwner, newOwner } from './owner.js'
 import { ownLostLockError } from './run.js'
 import { type Subject, traced } from './span.js'
 
@@ -15,15 +18,81 @@ const REENTRANT_KINDS = ['reentrant_mutex', 'read_lock', 'write_lock']
 
 /** @internal */
 export class LockCalls {
+  /** `knowsOwners` is false for the locks that never have an owner, even inside `asOwner`. */
   constructor(
     readonly native: Lock,
     readonly subject: Subject,
-    readonly callingOwner?: () => number | undefined,
+    readonly knowsOwners = true,
   ) {}
 
   acquire(call: CheckedAcquireOptions, permits?: number): Promise<Guard> {
+    return this.#asCaller(
+      call,
+      call.timeout !== 0,
+      (owner, limits) => this.#acquire(limits, owner, permits),
+      turnTimedOut,
+    )
+  }
+
+  tryAcquire(call: CheckedCallOptions, permits?: number): Promise<Guard | null> {
+    const start = (owner: number | undefined) =>
+      traced(this.subject, call.signal, () =>
+        acquireGuard(this.subject, call, (timeout) => this.native.tryAcquire(timeout, owner, permits)),
+      )
+    return this.#asCaller(call, false, start, () => null)
+  }
+
+  /** Calls `start` with the caller's owner, in its turn (`nesting.ts`). `busy` gives the result if the turn does not come in time. */
+  #asCaller<C extends CheckedCallOptions, G extends Guard | null>(
+    call: C,
+    waits: boolean,
+    start: (owner: number | undefined, call: C) => Promise<G>,
+    busy: (subject: Subject) => G,
+  ): Promise<G> {
+    const { subject } = this
+    if (!this.knowsOwners || currentOwner() !== undefined)
+      return start(this.knowsOwners ? currentOwner() : undefined, call)
+    const enclosing = enclosingShares(subject)
+    if (!REENTRANT_KINDS.includes(subject.kind)) return start(enclosing.at(-1)?.owner, call)
+
+    const share = new Share(subject, enclosing.at(-1)?.owner ?? newOwner())
+    const startSharing = async (limits: C) => {
+      const guard = await start(share.owner, limits)
+      if (guard) shares.set(guard, share)
+      return guard
+    }
+    const outer = shareToJoin(enclosing, subject.kind)
+    if (!outer) return startSharing(call)
+
+    const inTurn = async (): Promise<G> => {
+      const isShared = subject.kind === 'read_lock'
+      let limits = call
+      call.signal?.throwIfAborted()
+      if (!outer.turns.tryTake(isShared)) {
+        if (!waits || !(await outer.turns.wait(isShared, call))) {
+          call.signal?.throwIfAborted()
+          return busy(subject)
+        }
+        limits = { ...call, timeout: call.deadline && Math.max(1, call.deadline - performance.now()) }
+      }
+      if (!enclosingShares(subject).includes(outer)) {
+        outer.turns.end()
+        return await this.#asCaller(limits, waits, start, busy)
+      }
+      let guard: G | undefined
+      try {
+        guard = await startSharing(limits)
+        return guard
+      } finally {
+        if (guard) Guard.onEnd(guard, () => share.turns.afterAll(() => outer.turns.end()))
+        else outer.turns.end()
+      }
+    }
+    return inTurn()
+  }
+
+  #acquire(call: CheckedAcquireOptions, owner: number | undefined, permits: number | undefined): Promise<Guard> {
     const { onQueued } = call
-    const owner = this.callingOwner?.()
     const start = (options = call.native) =>
       acquireGuard(this.subject, call, (timeout) => this.native.acquire(timeout, owner, options, permits))
     return traced(this.subject, call.signal, (tellSpan) => {
@@ -39,12 +108,13 @@ export class LockCalls {
       return start({ ...call.native, ...listeners }).finally(() => Object.values(listeners).forEach(unlisten))
     })
   }
+}
 
-  tryAcquire(call: CheckedCallOptions, permits?: number): Promise<Guard | null> {
-    return traced(this.subject, call.signal, () =>
-      acquireGuard(this.subject, call, (timeout) => this.native.tryAcquire(timeout, this.callingOwner?.(), permits)),
-    )
-  }
+function turnTimedOut({ paths }: Subject): never {
+  const why =
+    'held by another call inside the same run(), whose calls take turns; if that is the caller itself, nest with run() instead of ' +
+    'acquire(), or use asOwner()'
+  throw Object.assign(new AcquireTimeoutError(`timed out acquiring lock ${paths[0]}: ${why}`), { unreachable: false })
 }
 
 /** Starts a native call that acquires a lock, and waits for its guard, which is `null` if a `tryAcquire` finds the lock held. */

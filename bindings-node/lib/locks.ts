@@ -134,10 +134,10 @@ export class LockManager {
       return check.finished('callback', await (callback as (lock: Lock) => T)(Object.freeze(lock)))
     }
     const path = `${this.#path}/${toNode(name)}`
-    const sides = unwrap(this.#native.rwLock(path, 'curator', {}))
+    const sides = unwrap(this.#native.rwLock(path, undefined, {}))
     const side = mode === 'shared' ? sides.read() : sides.write()
     const kind = mode === 'shared' ? 'read_lock' : 'write_lock'
-    const calls = new LockCalls(side, { tracing: this.#tracing, kind, name: undefined, paths: [path] })
+    const calls = new LockCalls(side, { tracing: this.#tracing, kind, name: undefined, paths: [path] }, false)
     const guard = await (ifAvailable ? calls.tryAcquire(wait) : calls.acquire(wait))
     if (!guard) return await (callback as (lock: null) => T)(null)
     if (ifAvailable && wait.native?.maxHold !== undefined) guard.maxHold(wait.native.maxHold)

@@ -8,7 +8,6 @@ import type { Guard } from './guard.js'
 import { LockCalls } from './lock_calls.js'
 import type { MutexOptions } from './mutex.js'
 import { type CallOptions, callOptions } from './options.js'
-import { currentOwner } from './owner.js'
 import { runHolding } from './run.js'
 import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
@@ -27,8 +26,8 @@ export interface MultiMutexOptions {
 /**
  * Several mutexes acquired as one. Made by {@link Client.multiMutex}.
  *
- * Its guard holds all of them and is lost as soon as one of them is lost. The guard's token is that of the first path. On
- * each path it excludes every other lock on that path. All clients acquire the paths in sorted order, so they do not
+ * Its guard holds all of them and is lost as soon as one of them is lost. Fence each resource with
+ * {@link Guard.tokenOf} its own path. On each path it excludes every other lock on that path. All clients acquire the paths in sorted order, so they do not
  * deadlock.
  */
 export class MultiMutex {
@@ -37,7 +36,7 @@ export class MultiMutex {
   /** @internal */
   constructor(native: NativeLock, paths: string[], subject: Subject) {
     bindToThread(this, { paths })
-    this.#calls = new LockCalls(native, subject, currentOwner)
+    this.#calls = new LockCalls(native, subject)
   }
 
   /**

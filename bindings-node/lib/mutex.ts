@@ -9,8 +9,6 @@ import { type Queue, toQueue } from './inspect.js'
 import { LockCalls } from './lock_calls.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
-import { keepingOwner, runOwned } from './owned.js'
-import { beganInOwner, currentOwner } from './owner.js'
 import { runHolding } from './run.js'
 import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
@@ -19,8 +17,9 @@ import { bindToThread } from './thread.js'
 /** Options of {@link Client.mutex}. */
 export interface MutexOptions {
   /**
-   * The names of the nodes in the queue. All clients that share the lock must use the same scheme. `'curator'`, the
-   * default, excludes Curator's `InterProcessMutex` and go-zookeeper's `Lock`; `'kazoo'` excludes kazoo's `Lock`.
+   * The names of the nodes in the queue. All clients that share the lock must use the same scheme. `'curator'` excludes
+   * Curator's `InterProcessMutex` and go-zookeeper's `Lock`; `'kazoo'` excludes kazoo's `Lock`. By default the names are Curator's,
+   * and an acquire that meets a node of kazoo rejects with {@link InvalidArgumentError}.
    */
   scheme?: 'curator' | 'kazoo' | undefined
   /**
@@ -48,7 +47,7 @@ export interface MutexOptions {
  * A mutual exclusion lock at a path. Made by {@link Client.mutex}. The sides of a {@link RwLock} are of this type too.
  *
  * Not reentrant: a second `acquire` waits until the first guard is released. See {@link ReentrantMutex} for a lock that is
- * reentrant, and {@link asOwner} for the sides of a {@link RwLock}.
+ * reentrant, and {@link RwLock} for its sides.
  */
 export class Mutex {
   readonly #calls: LockCalls
@@ -56,7 +55,7 @@ export class Mutex {
   /** @internal */
   constructor(native: NativeLock, subject: Subject) {
     bindToThread(this, { path: subject.paths[0] })
-    this.#calls = new LockCalls(native, subject, currentOwner)
+    this.#calls = new LockCalls(native, subject)
   }
 
   /**
@@ -77,13 +76,7 @@ export class Mutex {
    * ```
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    const acquiring = this.#calls.acquire(acquireOptions(options))
-    return await (this.#isOwned() ? keepingOwner(acquiring) : acquiring)
-  }
-
-  /** Returns whether this lock goes to an owner. If the caller's has ended, `run` begins another, so that it can still nest. */
-  #isOwned(): boolean {
-    return this.#calls.subject.kind !== 'mutex' && beganInOwner()
+    return await this.#calls.acquire(acquireOptions(options))
   }
 
   /**
@@ -103,7 +96,6 @@ export class Mutex {
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
     check.callable('fn', fn)
     const checked = acquireOptions(options)
-    if (this.#isOwned()) return await runOwned(() => this.#calls.acquire(checked), fn, checked)
     return await runHolding(await this.#calls.acquire(checked), fn, checked)
   }
 
@@ -124,8 +116,7 @@ export class Mutex {
    * ```
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    const trying = this.#calls.tryAcquire(callOptions(options))
-    return await (this.#isOwned() ? keepingOwner(trying) : trying)
+    return await this.#calls.tryAcquire(callOptions(options))
   }
 
   /**

@@ -133,8 +133,8 @@ export class Recipes {
   }
 }
 
-function schemeOf({ scheme = 'curator' }: RwLockOptions): 'curator' | 'kazoo' {
-  return check.word('scheme', scheme, ['curator', 'kazoo'])
+function schemeOf({ scheme }: RwLockOptions): 'curator' | 'kazoo' | undefined {
+  return scheme === undefined ? undefined : check.word('scheme', scheme, ['curator', 'kazoo'] as const)
 }
 
 const LABELS = ['identity', 'name'] as const

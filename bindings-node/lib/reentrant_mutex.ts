@@ -10,8 +10,7 @@ import { LockCalls } from './lock_calls.js'
 import type { MutexOptions } from './mutex.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
-import { keepingOwner, runOwned } from './owned.js'
-import { currentOwner, newOwner } from './owner.js'
+import { runHolding } from './run.js'
 import type { Subject } from './span.js'
 import { WaitStats } from './stats.js'
 import { bindToThread } from './thread.js'
@@ -30,13 +29,12 @@ export interface ReentrantMutexOptions {
  * A mutual exclusion lock that its owner may acquire several times. Made by {@link Client.reentrantMutex}. Other clients
  * see it as a {@link Mutex} on the same path.
  *
- * The owner is an async context. {@link ReentrantMutex.run} begins one, unless it is called within one, and so does
- * {@link asOwner}. An owner that holds the lock acquires it again at once, without any request, through any object of the
- * same client. All its guards share one node and one token. The lock is released when the last of them is released. A
- * lost lock does not count as held: its guards stay lost, and the next call queues again. But inside a `run` that has lost
- * the lock in an outage, that call rejects with {@link LockLostError}.
+ * Inside {@link ReentrantMutex.run}, the lock is acquired again without any request, through any object of the same client. These
+ * nested calls take turns, so that concurrent tasks still exclude each other. Inside {@link asOwner}, all calls share the lock at
+ * once. All guards of an owner share one node and one token, and the lock is released with the last of them.
  *
- * Tasks that run concurrently in one context are one owner, and do not exclude each other.
+ * A lost lock does not count as held: its guards stay lost, and the next call queues again. But inside a `run` that has lost the
+ * lock in an outage, that call rejects with {@link LockLostError}.
  */
 export class ReentrantMutex {
   readonly #calls: LockCalls
@@ -44,13 +42,12 @@ export class ReentrantMutex {
   /** @internal */
   constructor(native: NativeLock, subject: Subject) {
     bindToThread(this, { path: subject.paths[0] })
-    this.#calls = new LockCalls(native, subject, callingOwner)
+    this.#calls = new LockCalls(native, subject)
   }
 
   /**
-   * Waits for the lock, calls `fn` with the guard, and releases the lock when the result of `fn` is settled. Within `fn`,
-   * and everything that it starts, the lock is acquired again at once. An owner that this call begins ends with `fn`,
-   * unless `fn` leaves a guard or a waiting `acquire` behind. Later callbacks of its timers and sockets have no owner.
+   * Waits for the lock, calls `fn` with the guard, and releases the lock when the result of `fn` is settled. Until then, the
+   * calls for this lock that start inside `fn` share it, one at a time.
    *
    * @param fn - the function to call; its argument is the guard
    * @param options - the options of `acquire`
@@ -69,20 +66,19 @@ export class ReentrantMutex {
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: AcquireOptions): Promise<T> {
     check.callable('fn', fn)
     const checked = acquireOptions(options)
-    return await runOwned(() => this.#calls.acquire(checked), fn, checked)
+    return await runHolding(await this.#calls.acquire(checked), fn, checked)
   }
 
   /**
-   * Waits for the lock, as {@link Mutex.acquire} does, or acquires it again at once if the owner holds it. **Outside of
-   * {@link ReentrantMutex.run} and {@link asOwner} the owner is unknown**: each call is an owner by itself, and a second
-   * call waits until the first guard is released.
+   * Waits for the lock, as {@link Mutex.acquire} does, or shares that of an enclosing {@link ReentrantMutex.run}. **Outside of
+   * {@link asOwner}, a second `acquire` waits until the first guard is released.**
    *
    * @param options - as for {@link Mutex.acquire}; a lock that is acquired again is not limited by `maxWaiters`
    * @throws {@link WouldDeadlockError} if the owner holds the lock in another way; otherwise the errors of
    *   {@link Mutex.acquire}
    */
   async acquire(options?: AcquireOptions): Promise<Guard> {
-    return await keepingOwner(this.#calls.acquire(acquireOptions(options)))
+    return await this.#calls.acquire(acquireOptions(options))
   }
 
   /**
@@ -93,7 +89,7 @@ export class ReentrantMutex {
    * @throws the errors of {@link Mutex.tryAcquire}
    */
   async tryAcquire(options?: CallOptions): Promise<Guard | null> {
-    return await keepingOwner(this.#calls.tryAcquire(callOptions(options)))
+    return await this.#calls.tryAcquire(callOptions(options))
   }
 
   /**
@@ -113,7 +109,3 @@ export class ReentrantMutex {
 }
 
 advise(ReentrantMutex, FOR_LOCKS)
-
-function callingOwner(): number {
-  return currentOwner() ?? newOwner()
-}

@@ -45,15 +45,23 @@ export async function runHolding<T>(
 }
 
 /**
+ * Returns the guards of the running functions that the caller is inside of, the outermost first.
+ *
+ * @internal
+ */
+export function enclosingGuards(): Guard[] {
+  return enclosingFunctions().flatMap((owner) => held.get(owner) ?? [])
+}
+
+/**
  * Returns an error if the caller is inside a function that has lost this lock, and whose node stays until it ends. The core cannot
  * tell, because it knows a caller only by its owner, which concurrent tasks share.
  *
  * @internal
  */
 export function ownLostLockError(wanted: Subject): WouldDeadlockError | undefined {
-  for (const owner of enclosingFunctions()) {
-    const guard = held.get(owner)
-    const lost = guard && Guard.lostLock(guard)
+  for (const guard of enclosingGuards()) {
+    const lost = Guard.lostLock(guard)
     const path = lost && contestedPath(lost, wanted)
     if (path === undefined) continue
     const why = 'the caller is still inside the run() that has lost it; return from there before acquiring it again'

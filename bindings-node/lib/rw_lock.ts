@@ -8,8 +8,9 @@ import { bindToThread } from './thread.js'
 /** Options of {@link Client.rwLock}. */
 export interface RwLockOptions {
   /**
-   * The names of the nodes in the queue. All clients that share the lock must use the same scheme. `'curator'`, the
-   * default, works with Curator's `InterProcessReadWriteLock`, `'kazoo'` with kazoo's `ReadLock` and `WriteLock`.
+   * The names of the nodes in the queue. All clients that share the lock must use the same scheme. `'curator'` works with
+   * Curator's `InterProcessReadWriteLock`, `'kazoo'` with kazoo's `ReadLock` and `WriteLock`. For the default, see
+   * {@link MutexOptions.scheme}.
    */
   scheme?: MutexOptions['scheme']
   /** The text that others see in its nodes, as {@link MutexOptions.identity}. */
@@ -21,8 +22,9 @@ export interface RwLockOptions {
 /**
  * A read/write lock at a path. Made by {@link Client.rwLock}. Its two sides have all methods of a mutex.
  *
- * Served in order of arrival: a reader waits for the writers before it in the queue. Within {@link asOwner} the sides are
- * reentrant, and a writer can acquire the read side too. Outside of it neither is possible.
+ * Served in order of arrival: a reader waits for the writers before it in the queue. Inside `write.run`, either side is
+ * acquired again without waiting for other clients; these calls take turns, except for readers. Inside `read.run`, a reader joins
+ * the lock, and a writer gets {@link WouldDeadlockError}. Inside {@link asOwner}, the same holds for any guard, without turns.
  *
  * @example
  * ```ts

@@ -39,7 +39,7 @@ export class Semaphore {
   /** @internal */
   constructor(native: NativeLock, subject: Subject) {
     bindToThread(this, { path: subject.paths[0] })
-    this.#calls = new LockCalls(native, subject)
+    this.#calls = new LockCalls(native, subject, false)
   }
 
   /**

@@ -2,7 +2,7 @@
 
 use napi::bindgen_prelude::{BigInt, Env, i64n};
 use napi_derive::napi;
-use zkcoord::{Depth, OnUnreachable, Scheme};
+use zkcoord::{Depth, OnUnreachable};
 
 use crate::access::Access;
 use crate::counter::{Counter, CounterOptions};
@@ -12,7 +12,7 @@ use crate::event::{Subscriber, Subscription};
 use crate::exit::close_at_exit;
 use crate::group::Group;
 use crate::inspect::{NamedQueue, ObjectInfo, Queue};
-use crate::labels::{Labels, labelled};
+use crate::labels::{Labels, labelled, with_scheme};
 use crate::lock::{Kind, Lock, RwLock};
 use crate::metrics::Metric;
 use crate::miss_guard::{MissGuard, MissGuardOptions};
@@ -89,13 +89,13 @@ impl Client {
     pub fn mutex(
         &self,
         path: String,
-        scheme: String,
+        scheme: Option<String>,
         handoff: u32,
         linger: f64,
         labels: Labels,
     ) -> Outcome<Lock> {
         Outcome::attempt(|| {
-            let mutex = labelled!(self.0.mutex(path), labels).scheme(Scheme::from_name(&scheme)?);
+            let mutex = with_scheme!(labelled!(self.0.mutex(path), labels), scheme);
             let mutex = mutex.handoff(handoff).linger(milliseconds(linger));
             checked(mutex, zkcoord::Mutex::path).map(Kind::Mutex).map(Lock)
         })
@@ -103,18 +103,18 @@ impl Client {
 
     /// Core's `Client::reentrant_mutex`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<Lock>")]
-    pub fn reentrant_mutex(&self, path: String, scheme: String, labels: Labels) -> Outcome<Lock> {
+    pub fn reentrant_mutex(&self, path: String, scheme: Option<String>, labels: Labels) -> Outcome<Lock> {
         Outcome::attempt(|| {
-            let mutex = labelled!(self.0.reentrant_mutex(path), labels).scheme(Scheme::from_name(&scheme)?);
+            let mutex = with_scheme!(labelled!(self.0.reentrant_mutex(path), labels), scheme);
             checked(mutex, zkcoord::ReentrantMutex::path).map(Kind::Reentrant).map(Lock)
         })
     }
 
     /// Core's `Client::rw_lock`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<RwLock>")]
-    pub fn rw_lock(&self, path: String, scheme: String, labels: Labels) -> Outcome<RwLock> {
+    pub fn rw_lock(&self, path: String, scheme: Option<String>, labels: Labels) -> Outcome<RwLock> {
         Outcome::attempt(|| {
-            let lock = labelled!(self.0.rw_lock(path), labels).scheme(Scheme::from_name(&scheme)?);
+            let lock = with_scheme!(labelled!(self.0.rw_lock(path), labels), scheme);
             lock.read().path()?;
             Ok(RwLock(lock))
         })
@@ -122,9 +122,9 @@ impl Client {
 
     /// Core's `Client::multi_mutex`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<Lock>")]
-    pub fn multi_mutex(&self, paths: Vec<String>, scheme: String, labels: Labels) -> Outcome<Lock> {
+    pub fn multi_mutex(&self, paths: Vec<String>, scheme: Option<String>, labels: Labels) -> Outcome<Lock> {
         Outcome::attempt(|| {
-            let mutex = labelled!(self.0.multi_mutex(paths), labels).scheme(Scheme::from_name(&scheme)?);
+            let mutex = with_scheme!(labelled!(self.0.multi_mutex(paths), labels), scheme);
             mutex.paths()?;
             Ok(Lock(Kind::Multi(mutex)))
         })
@@ -283,9 +283,9 @@ impl Client {
 
     /// Core's `Client::election`; fails at once if an argument is invalid.
     #[napi(catch_unwind, ts_return_type = "Outcome<Election>")]
-    pub fn election(&self, path: String, scheme: String, labels: Labels) -> Outcome<Election> {
+    pub fn election(&self, path: String, scheme: Option<String>, labels: Labels) -> Outcome<Election> {
         Outcome::attempt(|| {
-            let election = labelled!(self.0.election(path), labels).scheme(Scheme::from_name(&scheme)?);
+            let election = with_scheme!(labelled!(self.0.election(path), labels), scheme);
             checked(election, zkcoord::Election::path).map(Election)
         })
     }

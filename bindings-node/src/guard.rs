@@ -90,6 +90,12 @@ impl Guard {
         Outcome(self.0.tokens().map(|tokens| tokens.into_iter().map(named).collect()))
     }
 
+    /// Core's `Guard::token_of`.
+    #[napi(catch_unwind, ts_return_type = "Outcome<bigint>")]
+    pub fn token_of(&self, path: String) -> Outcome<u64> {
+        Outcome(self.0.token_of(path))
+    }
+
     /// Core's `Guard::node`.
     #[napi(getter)]
     pub fn node(&self) -> &str {

@@ -25,4 +25,14 @@ macro_rules! labelled {
     }};
 }
 
-pub(crate) use labelled;
+/// Returns a lock or an election with the scheme of this name, if one is given.
+macro_rules! with_scheme {
+    ($lock:expr, $scheme:expr) => {
+        match $scheme {
+            Some(name) => $lock.scheme(zkcoord::Scheme::from_name(&name)?),
+            None => $lock,
+        }
+    };
+}
+
+pub(crate) use {labelled, with_scheme};

@@ -12,6 +12,8 @@ scenario('all locks are acquired, or none', async ({ client, children }) => {
   const [first, second] = guard.tokens
   assert.deepEqual(first, { node: guard.node, token: guard.token })
   assert(second!.node === `/b/${(await children('/b'))[0]}` && second!.token > guard.token)
+  assert.equal(guard.tokenOf('/b'), second!.token)
+  assert.throws(() => guard.tokenOf('/c'), { name: 'InvalidArgumentError' })
   for (const path of ['/a', '/b']) assert.equal(await other.mutex(path).tryAcquire(), null)
   assert.equal(await other.multiMutex(['/c', '/b']).tryAcquire(), null)
   await assert.rejects(other.multiMutex(['/0', '/a']).acquire({ timeout: 50 }), AcquireTimeoutError)

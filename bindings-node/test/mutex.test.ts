@@ -159,7 +159,7 @@ scenario('run holds a lock of any kind while its function works', async ({ clien
   for (const [path, lock] of Object.entries(locks)) {
     const work = async (guard: Guard) => {
       assert(guard.isHeld)
-      assert.equal(await (path === '/reentrant' ? null : lock.tryAcquire()), null)
+      assert.equal(await (['/reentrant', '/rw'].includes(path) ? null : lock.tryAcquire()), null)
       return guard.token
     }
     assert((await lock.run(work, { timeout: TIMEOUT })) > 0n)
