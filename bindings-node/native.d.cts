@@ -544,7 +544,7 @@ export interface ConnectOptions {
   /** Core's `ClientBuilder::sasl`, if it is given. */
   sasl?: SaslOptions
   /** `open`, `creator` or `read`. */
-  acl: string
+  acl?: string
   /** Core's `ClientBuilder::tls`; without it connections are not encrypted. */
   tls?: TlsOptions
   /** Core's `ClientBuilder::grace_period`, if it is given. */

@@ -563,8 +563,9 @@ zkcoord_status zkcoord_options_set_tls_verify_hostname(zkcoord_options *options,
                                                        zkcoord_error **err);
 
 /**
- * Sets who may access the nodes that the client creates: "open" (everyone; the default), "creator" (only clients
- * that authenticated like the creator), or "read" (the creator has all rights, everyone may read).
+ * Sets who may access the nodes that the client creates: "open" (everyone), "creator" (only clients
+ * that authenticated like the creator), or "read" (the creator has all rights, everyone may read). A client with auth or
+ * SASL must set this; for others the default is "open".
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other name.
  */

@@ -164,7 +164,7 @@ public:
         return set(zkcoord_options_set_tls_verify_hostname, verify);
     }
 
-    /** Sets the access to the nodes that the client creates: "open" (the default), "creator" or "read". */
+    /** Sets the access to new nodes: "open", "creator" or "read". Required with a login; otherwise the default is "open". */
     Options &acl(const std::string &name) ZKCOORD_LIFETIMEBOUND {
         return set(zkcoord_options_set_acl, detail::text("acl", name));
     }

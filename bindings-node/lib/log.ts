@@ -1,7 +1,7 @@
 // The log of the core, where Node's programs look for one: the diagnostics channel `zkcoord`, and NODE_DEBUG=zkcoord.
 
 import { channel } from 'node:diagnostics_channel'
-import { debuglog, inspect } from 'node:util'
+import { debuglog } from 'node:util'
 
 import native from '../native.cjs'
 import { listen } from './events.js'
@@ -12,7 +12,7 @@ export interface LogMessage {
   level: 'error' | 'warn' | 'info' | 'debug'
   /** The line, without a time. Never contains a secret. */
   message: string
-  /** The exception, if the line reports that the function of a leader, a shard or a served job has thrown one. */
+  /** The exception, if the line reports that the function of a leader, a shard or a served job has thrown one. Not enumerable. */
   error?: unknown
 }
 
@@ -37,15 +37,14 @@ export function publishLog(): void {
 }
 
 /**
- * Publishes the failure of a function in this thread. Serializing or printing the message leaves out what was thrown, which may
+ * Publishes the failure of a function in this thread. Copying, serializing or printing the message leaves out what was thrown, which may
  * have cycles or credentials, as the errors of HTTP clients do.
  *
  * @internal
  */
 export function publishFailure(message: string, thrown?: { error: unknown }): void {
   const line: LogMessage = { level: 'error', message }
-  const withoutError = { value: () => line }
-  publish(Object.defineProperties({ ...line, ...thrown }, { toJSON: withoutError, [inspect.custom]: withoutError }))
+  publish(thrown ? Object.defineProperty(line, 'error', { value: thrown.error }) : line)
 }
 
 function publish(line: LogMessage): void {

@@ -10,7 +10,7 @@ import { Guard, UNDO_TIMEOUT } from './guard.js'
 import { call, settle, settleOrLeave, unwrap } from './op.js'
 import { type CallOptions, type CheckedCallOptions, callbackOptions, callOptions } from './options.js'
 import { runHolding } from './run.js'
-import { drive, loopOptions } from './run_loop.js'
+import { drive, loopOptions, printJobFailure } from './run_loop.js'
 import { warnIfIgnored, watchTurn } from './skipped_turn.js'
 import { bindToThread } from './thread.js'
 import { bindMethods } from './unbound.js'
@@ -152,7 +152,7 @@ export class Once {
     options?: { signal?: AbortSignal | undefined; onError?: ((error: unknown) => unknown) | undefined },
   ): Promise<void> {
     check.callable('fn', fn)
-    const { signal, onError = printFailure } = loopOptions(options)
+    const { signal, onError = printJobFailure } = loopOptions(options)
     await drive(unwrap(this.#native.runLoop(enclosingFunctions())), (_, guard) => fn(guard), {
       signal,
       onError: (_, error) => onError(error),
@@ -358,10 +358,6 @@ export class Turn {
 
 advise(Once, { acquire: 'job.run((guard) => ...) calls a function if the job is due' })
 advise(Turn, { release: 'turn.guard.release() gives the turn up, and turn.succeed() reports a success' })
-
-function printFailure(error: unknown): void {
-  console.error('zkcoord: a job failed:', error)
-}
 
 function beginOptions(options: CallOptions | undefined): CheckedCallOptions {
   // The default sets no deadline, so that a worker that loops over jobs outlives a close.

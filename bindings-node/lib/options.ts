@@ -55,8 +55,8 @@ export interface ConnectOptions {
   /** The login by DIGEST-MD5 or Kerberos. Servers without SASL are not used then. */
   sasl?: Sasl | undefined
   /**
-   * The access control list of the nodes that this client makes. Default `'open'`. The other values require `auth`, `sasl` or a
-   * certificate.
+   * The access control list of the nodes that this client makes. It is required with `auth` or `sasl`, and otherwise the default is
+   * `'open'`. The other values require `auth`, `sasl` or a certificate.
    */
   acl?: Acl | undefined
   /**
@@ -172,7 +172,7 @@ export function connectOptions(given: ConnectOptions | undefined, defaults = { w
   // The message shows the type only: the value may be a password.
   if (typeof given === 'string') throw check.invalid('options', typeof given, 'must be an object')
   const options = check.options(given, CONNECT_OPTIONS)
-  const { sessionTimeout = 10_000, connectTimeout = 10_000, identity, auth, acl = 'open', tls, signal } = options
+  const { sessionTimeout = 10_000, connectTimeout = 10_000, identity, auth, acl, tls, signal } = options
   const { gracePeriod, locksPath = '/locks', maxEphemeralBytes, sasl, wait = defaults.wait } = options
   return {
     native: {
@@ -181,7 +181,7 @@ export function connectOptions(given: ConnectOptions | undefined, defaults = { w
       ...(gracePeriod !== undefined && { gracePeriod: check.duration('gracePeriod', gracePeriod) }),
       ...(identity !== undefined && { identity: check.text('identity', identity) }),
       auth: auth === undefined ? [] : allCredentials(auth),
-      acl: check.word('acl', acl, ['open', 'creator', 'read']),
+      ...(acl !== undefined && { acl: check.word('acl', acl, ['open', 'creator', 'read']) }),
       wait: check.boolean('wait', wait),
       ...(sasl !== undefined && { sasl: Sasl.native(sasl) }),
       ...(tls !== undefined && { tls: tlsOptions(tls) }),

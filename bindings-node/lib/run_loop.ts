@@ -26,6 +26,7 @@ interface DriveOptions extends Options<(shard: number, error: unknown) => unknow
 
 /** Ends a chain of causes that getters make up as it is read. */
 const MAX_CAUSES = 100
+const UNPRINTABLE = 'a value that cannot be printed'
 
 /** Keeps the garbage collector from releasing the lock of a function that never ends. */
 const retained = new Map<Work, [RunLoop, Guard]>()
@@ -120,8 +121,23 @@ function complete(work: Work, outcome: Parameters<Work['complete']>, thrown?: { 
   return verdict
 }
 
+/**
+ * Prints the stack of a job's error, and the messages of its causes. Its other properties may hold credentials.
+ *
+ * @internal
+ */
+export function printJobFailure(thrown: unknown): void {
+  let text = UNPRINTABLE
+  try {
+    text = withCauses(thrown, String(Object(thrown).stack ?? thrown), '\n')
+  } catch {
+    // Any value can be thrown.
+  }
+  console.error('zkcoord: a job failed:', text)
+}
+
 /** Returns the text of an error and of its causes, among which the core looks for an outage. */
-function withCauses(thrown: unknown): string {
+function withCauses(thrown: unknown, text = String(thrown), separator = '; '): string {
   const chain = new Set([thrown])
   for (const error of chain) {
     const { cause, errors, suppressed } = Object(error)
@@ -130,7 +146,7 @@ function withCauses(thrown: unknown): string {
     }
   }
   const [, ...causes] = chain
-  return [String(thrown), ...causes.map((cause) => (cause as Error).message)].join('; caused by ')
+  return [text, ...causes.map((cause) => (cause as Error).message)].join(`${separator}caused by `)
 }
 
 /** Returns the text of an error for the log, and whether it only reports a loss, a close or an abort. */
@@ -148,6 +164,6 @@ function describe(thrown: unknown, signal: AbortSignal | undefined): [string, bo
     return [withCauses(thrown), isInterruption(thrown, [])]
   } catch {
     // Any value can be thrown, and its work must still be completed.
-    return ['a value that cannot be printed', false]
+    return [UNPRINTABLE, false]
   }
 }

@@ -22,7 +22,7 @@ pub struct ConnectOptions {
     /// Core's `ClientBuilder::sasl`, if it is given.
     pub sasl: Option<SaslOptions>,
     /// `open`, `creator` or `read`.
-    pub acl: String,
+    pub acl: Option<String>,
     /// Core's `ClientBuilder::tls`; without it connections are not encrypted.
     pub tls: Option<TlsOptions>,
     /// Core's `ClientBuilder::grace_period`, if it is given.
@@ -89,8 +89,10 @@ fn connecting(hosts: &str, options: ConnectOptions) -> zkcoord::Result<Op<zkcoor
     let mut builder = zkcoord::Client::builder(hosts)
         .session_timeout(milliseconds(options.session_timeout))
         .connect_timeout(milliseconds(options.connect_timeout))
-        .wait(options.wait)
-        .acl(Acl::from_name(&options.acl)?);
+        .wait(options.wait);
+    if let Some(acl) = options.acl {
+        builder = builder.acl(Acl::from_name(&acl)?);
+    }
     if let Some(identity) = options.identity {
         builder = builder.identity(identity);
     }

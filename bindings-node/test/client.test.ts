@@ -119,6 +119,7 @@ scenario('a client can have several identities', async ({ client }) => {
       ['digest', 'a:1'],
       ['digest', 'b:2'],
     ],
+    acl: 'open',
   })
   assert.equal(await both.counter('/one').add(), 2n)
   assert.equal(await both.counter('/other').add(), 2n)

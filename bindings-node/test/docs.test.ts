@@ -134,7 +134,7 @@ const GUIDES = {
   counters: /^R&D 3n\n$/,
   groups: /^web-1 10.0.0.7:8080\nroute \[\]\n$/,
   inspect: /^(write\n){20}[\d.]+ [\d.]+ [\d.]+\n[\d.e-]+\n$/,
-  locks: /^(write\n){5}$/,
+  locks: /^(write\n){6}$/,
   'lost-locks': /^(write\n){3}$/,
   once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
   'paid-apis': /^(complete\n){2}$/,

@@ -12,7 +12,7 @@ scenario('the log is published on the diagnostics channel zkcoord', async ({ cli
   const listener = (message: unknown) => void messages.push(message as LogMessage)
   subscribe('zkcoord', listener)
   try {
-    const own = await client({ auth: ['digest', 'user:a secret'] })
+    const own = await client({ auth: ['digest', 'user:a secret'], acl: 'open' })
     const guard = await own.mutex('/lock').acquire()
     await observer.delete(chroot + guard.node)
     await aborted(guard.signal)
@@ -47,7 +47,20 @@ scenario('every loop logs a failure once, as an error with what was thrown', asy
     failures.map(({ level, error }) => [level, error === thrown]),
     Array.from({ length: 3 }, () => ['error', true]),
   )
-  for (const show of [JSON.stringify, inspect]) assert.doesNotMatch(show(failures), /a secret/)
+  const copies = failures.map((message) => ({ ...message }))
+  for (const show of [JSON.stringify, inspect]) assert.doesNotMatch(show([failures, copies]), /a secret/)
+})
+
+scenario("a job's failure is printed with its stack and causes, but without other properties", async ({ hosts }) => {
+  const program = `
+    const job = client.once('/job', { every: 3_600_000 })
+    await job.serve(function sendReport() {
+      job.leave()
+      throw Object.assign(new Error('no report', { cause: new Error('status 500') }), { token: 'a' + ' secret' })
+    })`
+  const { errors } = await run(hosts, program).ended
+  assert.match(errors, /a job failed: Error: no report\n +at sendReport.*\ncaused by status 500/s)
+  assert.doesNotMatch(errors, /a secret/)
 })
 
 scenario("a worker's failure is logged in the main thread too", async ({ hosts }) => {

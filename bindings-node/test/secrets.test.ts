@@ -10,7 +10,7 @@ import { REFUSING } from './support.js'
 
 const SECRET = 'hunter2'
 const KEY = `-----BEGIN PRIVATE KEY-----\n${SECRET}\n-----END PRIVATE KEY-----\n`
-const VALID = { auth: ['digest', `ann:${SECRET}`], sasl: Sasl.digest('ann', SECRET) } as const
+const VALID = { auth: ['digest', `ann:${SECRET}`], sasl: Sasl.digest('ann', SECRET), acl: 'creator' } as const
 
 function assertHidden(value: unknown): void {
   const shown = inspect(value, { showHidden: true, depth: 8, maxStringLength: null })

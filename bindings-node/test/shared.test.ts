@@ -31,7 +31,7 @@ scenario('a client that is still closing is replaced', async ({ hosts }) => {
 
 test('equal arguments share a client without waiting for a server', async () => {
   const get = (password: string, locksPath?: string) =>
-    sharedClient(REFUSING, { sasl: Sasl.digest('ann', password), auth: ['digest', 'a:b'], locksPath })
+    sharedClient(REFUSING, { sasl: Sasl.digest('ann', password), auth: ['digest', 'a:b'], acl: 'open', locksPath })
   const clients = [await get('secret-1'), await get('secret-2'), await get('secret-1', '/other')]
   assert.equal(new Set(clients).size, 3)
   assert.equal(await get('secret-1', '/locks'), clients[0])

@@ -49,7 +49,7 @@ scenario('nothing that belongs to a client can be sent to another thread', async
 })
 
 scenario('JSON and console.log show which lock an object stands for', async ({ client }) => {
-  const own = await client({ auth: ['digest', 'user:secret'] })
+  const own = await client({ auth: ['digest', 'user:secret'], acl: 'open' })
   const mutex = own.mutex('/lock')
   const guard = await mutex.acquire()
   const { node, token } = guard

@@ -46,7 +46,7 @@ pub(crate) fn connect(
     identity: Option<&str>,
     auth: Vec<(String, Vec<u8>)>,
     sasl: Option<SaslOptions>,
-    acl: &str,
+    acl: Option<&str>,
     tls: Option<TlsOptions>,
     max_ephemeral_bytes: usize,
     wait: bool,
@@ -56,8 +56,10 @@ pub(crate) fn connect(
         .session_timeout(seconds(session_timeout))
         .connect_timeout(seconds(connect_timeout))
         .max_ephemeral_bytes(max_ephemeral_bytes)
-        .wait(wait)
-        .acl(Acl::from_name(acl).or_raise(py)?);
+        .wait(wait);
+    if let Some(acl) = acl {
+        builder = builder.acl(Acl::from_name(acl).or_raise(py)?);
+    }
     if let Some(period) = grace_period {
         builder = builder.grace_period(seconds(period));
     }

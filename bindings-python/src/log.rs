@@ -18,6 +18,7 @@ pub(crate) fn pass_log_to(callback: Py<PyAny>) {
     if PROCESS.swap(process, Ordering::Relaxed) == process {
         return;
     }
+    zkcoord::rely_on_log();
     // This fails if the system cannot start a thread. Connecting then fails with that reason.
     let _passed = log::set(Level::Debug, move |level, line| callback::call(&callback, (number(level), line)));
 }

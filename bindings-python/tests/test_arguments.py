@@ -229,7 +229,6 @@ def test_hosts(hosts: Any) -> None:
         ("tls", True),
         ("acl", "creator"),
         ("acl", "everybody"),
-        ("acl", None),
     ],
 )
 def test_options(name: str, value: Any) -> None:

@@ -131,9 +131,9 @@ def test_a_client_can_have_several_identities(sandbox: Sandbox) -> None:
     first, second = ("digest", "one:S3CRET"), ("digest", b"two:S3CRET")
     with zkcoord.connect(sandbox.hosts, auth=second, acl="creator") as owner:
         owner.counter("/n").add(1)
-    with zkcoord.connect(sandbox.hosts, auth=first) as other:
+    with zkcoord.connect(sandbox.hosts, auth=first, acl="open") as other:
         assert other.access("/n").refusals
-    with zkcoord.connect(sandbox.hosts, auth=[first, second]) as both:
+    with zkcoord.connect(sandbox.hosts, auth=[first, second], acl="open") as both:
         assert both.access("/n").refusals == {}
 
 

@@ -69,8 +69,8 @@ def test_the_programs_print_what_they_claim(sandbox: Sandbox, client: Client) ->
 def test_the_program_with_a_memory_server_runs(sandbox: Sandbox) -> None:
     (program,) = filter(_is_program, blocks("testing"))
     running = _run(sandbox, program)
-    assert running.communicate(timeout=3 * TIMEOUT) == ("", "")
-    assert running.returncode == 0
+    out, err = running.communicate(timeout=3 * TIMEOUT)
+    assert (running.returncode, out) == (0, ""), err
 
 
 def test_the_everyday_recipes_are_those_of_the_examples() -> None:
@@ -294,7 +294,8 @@ def test_the_walk_through_shows_a_queue_a_crash_and_a_counter(sandbox: Sandbox) 
 def _assert_prints(running: "subprocess.Popen[str]", terminal: str, shown: str) -> None:
     """Checks that a program prints what the tutorial shows for its terminal, apart from the tokens."""
     lines = "".join(re.findall(rf"{terminal}: (.*\n)", shown))
-    printed = "".join(running.communicate(timeout=TIMEOUT))
+    printed, warnings = running.communicate(timeout=TIMEOUT)
+    assert "lost the lock" in printed or not warnings, warnings
     assert re.fullmatch(re.sub(r"token \d+", r"token \\d+", lines), printed), printed
 
 

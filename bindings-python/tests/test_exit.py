@@ -107,7 +107,9 @@ def test_a_silent_server_does_not_delay_the_exit(proxied: Proxied) -> None:
     assert program.stdout.readline() == "ready\n"
     proxied.proxy.stall()
     started = time.monotonic()
-    assert program.communicate("\n", timeout=TIMEOUT) == ("", "")
+    out, err = program.communicate("\n", timeout=TIMEOUT)
+    assert out == ""
+    assert all(line.startswith("no server confirmed the close") for line in err.splitlines()), err
     assert time.monotonic() - started < 0.5 + LATENESS
 
 
@@ -156,7 +158,8 @@ def test_a_callback_that_never_returns_delays_the_exit_only_for_a_time(sandbox: 
     assert program.stdout is not None
     assert program.stdout.readline() == "called\n"
     _, err = program.communicate("\n", timeout=TIMEOUT)
-    assert (program.returncode, err) == (3, "")
+    assert program.returncode == 3
+    assert all(line.startswith("lock lost") for line in err.splitlines()), err
 
 
 def test_an_exit_within_a_function_that_has_a_guard_prints_nothing(sandbox: Sandbox) -> None:

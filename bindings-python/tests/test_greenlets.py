@@ -1,5 +1,6 @@
 """Programs whose threads are greenlets, because gevent or eventlet has patched the standard library."""
 
+import re
 import subprocess
 import sys
 import sysconfig
@@ -49,7 +50,7 @@ def _run(sandbox: Sandbox, library: str, program: str) -> str:
     ran = subprocess.run(
         [sys.executable, "-c", source, sandbox.hosts], capture_output=True, text=True, timeout=2 * TIMEOUT
     )
-    assert (ran.returncode, ran.stderr) == (0, "")
+    assert (ran.returncode, re.sub(r"(?m)^lock lost .*\n", "", ran.stderr)) == (0, "")
     return ran.stdout
 
 

@@ -46,7 +46,7 @@ def test_no_line_contains_a_secret(proxied: Proxied, caplog: pytest.LogCaptureFi
     bad: list[Any] = [("nothing", "user:S3CRET"), ("x509", b"S3CRET")]
     for auth in bad:
         with pytest.raises(zkcoord.ZkcoordError):
-            zkcoord.connect(proxied.hosts, auth=auth, connect_timeout=1)
+            zkcoord.connect(proxied.hosts, auth=auth, acl="open", connect_timeout=1)
     proxied.proxy.refuse()
     assert eventually(lambda: client.state == "suspended")
     assert eventually(lambda: any("could not reconnect" in line for line in caplog.messages))
@@ -54,14 +54,49 @@ def test_no_line_contains_a_secret(proxied: Proxied, caplog: pytest.LogCaptureFi
     assert "S3CRET" not in caplog.text
 
 
-def test_a_program_without_a_configured_log_prints_nothing(sandbox: Sandbox) -> None:
+def test_a_program_without_a_configured_log_prints_warnings(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
+        import logging, threading
+        logged = threading.Event()
+        logging.lastResort.flush = logged.set
         client = zkcoord.connect(hosts)
         guard = client.mutex("/lock").acquire()
         client.reentrant_mutex("/other").acquire().delete(guard.node)
         guard.lost.wait()
         guard.release()
+        logged.wait()
     """)
     out, err = program.communicate(timeout=TIMEOUT)
-    assert "lock lost" not in err
+    assert "lock lost" in err
     assert out == ""
+
+
+def test_the_failures_of_an_event_loop_share_one_thread_and_barely_delay_the_exit(sandbox: Sandbox) -> None:
+    program = sandbox.run_python("""
+        import asyncio, logging, threading, time
+        from zkcoord import aio
+
+        class Mail(logging.Handler):
+            def emit(self, record):
+                if record.exc_info:
+                    print("mail", flush=True)
+                    time.sleep(1)
+
+        async def main():
+            async with aio.connect(hosts) as client:
+                shards, failed = client.shards("/shards", count=64), set()
+
+                def note(shard, error):
+                    failed.add(shard)
+                    if len(failed) == 64:
+                        shards.leave()
+
+                await shards.run(lambda shard, guard: 1 / 0, on_error=note)
+            print("threads", sum(thread.name == "zkcoord-log" for thread in threading.enumerate()), flush=True)
+
+        logging.getLogger().addHandler(Mail())
+        asyncio.run(main())
+    """)
+    out, _ = program.communicate(timeout=TIMEOUT)
+    assert "threads 1" in out
+    assert 0 < out.partition("threads")[2].count("mail") <= 3

@@ -73,8 +73,7 @@ def test_every_loop_logs_a_failure_once_as_an_error_with_its_exception(client, c
         "",
         "logging.basicConfig()",
         "logging.basicConfig(level=logging.CRITICAL)",
-        "logging.basicConfig(); logging.root.handlers[0].addFilter(logging.Filter('app'))",
-        "logging.basicConfig(); logging.root.handlers[0].format = lambda record: record.getMessage()",
+        "import logging.config; logging.config.dictConfig({'version': 1})",
     ],
 )
 def test_stderr_shows_the_traceback_of_a_failed_job_once(sandbox, setup):
@@ -110,9 +109,7 @@ def test_a_log_handler_does_not_block_the_event_loop(sandbox):
             has_ended.set()
         asyncio.run(main())
     """
-    stdout, stderr = sandbox.run_python(program).communicate(timeout=TIMEOUT)
-    assert stdout == "True KeyError('customer')\n"
-    assert stderr.count("in write_report") == 1, stderr
+    assert sandbox.run_python(program).communicate(timeout=TIMEOUT) == ("True KeyError('customer')\n", "")
 
 
 def test_a_job_that_exits_with_0_has_succeeded(client):

@@ -102,7 +102,7 @@ def test_a_connection_that_goes_silent_during_its_handshake_is_replaced(request,
             options = {"tls": zkcoord.Tls(ca=files["ca"], cert=files["cert"], key=files["key"])}
         elif security == "sasl":
             hosts = stack.enter_context(kit.zookeeper(sasl="digest")).hosts
-            options = {"sasl": zkcoord.Sasl.digest("alice", "alice-secret")}
+            options = {"sasl": zkcoord.Sasl.digest("alice", "alice-secret"), "acl": "open"}
         else:
             hosts, options = request.getfixturevalue("zookeeper").hosts, {}
         path = nat(hosts)

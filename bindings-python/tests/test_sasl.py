@@ -78,7 +78,7 @@ def test_a_lock_is_held_through_a_cut_and_only_the_creator_has_access(
 
 
 async def test_asyncio_logs_in(digest: ZooKeeper) -> None:
-    async with aio.connect(digest.hosts, sasl=ALICE, connect_timeout=TIMEOUT) as client:
+    async with aio.connect(digest.hosts, sasl=ALICE, acl="open", connect_timeout=TIMEOUT) as client:
         assert await client.counter("/asyncio").add(1) == 1
 
 
@@ -88,7 +88,7 @@ def test_a_wrong_password_is_refused_and_not_shown(
     wrong = Sasl.digest("alice", "wrong-secret")
     with caplog.at_level(logging.DEBUG, "zkcoord"):
         message = refusal(digest.hosts, wrong)
-        with zkcoord.connect(digest.hosts, sasl=wrong, wait=False):
+        with zkcoord.connect(digest.hosts, sasl=wrong, acl="open", wait=False):
             assert eventually(lambda: "refused the user or the password" in caplog.text)
     assert "refused the user or the password" in message
     assert "secret" not in f"{message} {caplog.text} {wrong!r}"
@@ -131,7 +131,9 @@ def test_a_paused_kdc_costs_no_lock(kit: Kit, kerberos: ZooKeeper, use: Use) -> 
     pause = 12 if FULL else 1
     with (
         kit.proxy(kerberos.hosts) as proxy,
-        zkcoord.connect(proxy.address, sasl=KERBEROS, session_timeout=SHORT_SESSION_TIMEOUT * 2) as client,
+        zkcoord.connect(
+            proxy.address, sasl=KERBEROS, acl="open", session_timeout=SHORT_SESSION_TIMEOUT * 2
+        ) as client,
         client.mutex("/paused").acquire(timeout=TIMEOUT) as guard,
     ):
         kerberos.pause_kdc()
@@ -139,7 +141,10 @@ def test_a_paused_kdc_costs_no_lock(kit: Kit, kerberos: ZooKeeper, use: Use) -> 
             started = time.monotonic()
             with pytest.raises(zkcoord.ConnectionLost, match="other/localhost: the KDC does not answer"):
                 zkcoord.connect(
-                    kerberos.hosts, sasl=Sasl.kerberos("other", "localhost"), connect_timeout=pause
+                    kerberos.hosts,
+                    sasl=Sasl.kerberos("other", "localhost"),
+                    acl="open",
+                    connect_timeout=pause,
                 )
             assert time.monotonic() - started < pause + LATENESS
             proxy.cut()
@@ -162,7 +167,7 @@ def test_a_ticket_that_is_due_for_a_refresh_still_works_while_the_kdc_is_silent(
     cache.write_bytes(aged)
     kerberos.pause_kdc()
     try:
-        with zkcoord.connect(kerberos.hosts, sasl=KERBEROS) as client:
+        with zkcoord.connect(kerberos.hosts, sasl=KERBEROS, acl="open") as client:
             assert client.counter("/aging").add(1, timeout=TIMEOUT) == 1
     finally:
         kerberos.pause_kdc(False)
@@ -191,21 +196,30 @@ def test_the_command_line_logs_in(digest: ZooKeeper, kerberos: ZooKeeper, use: U
         (kerberos, "kerberos:zookeeper/localhost"),
     ]:
         assert call(None, "--hosts", server.hosts, "counter", "/cli", ZKCOORD_SASL=login) == (0, "0\n", "")
-        assert call(None, "--hosts", server.hosts, "--sasl", login, "counter", "/cli").code == 0
-    for arguments, code, message in [
-        ([], 77, "demands SASL"),
-        (["--sasl", "digest:alice:wrong:secret"], 77, "the password"),
-        (["--sasl", "alice:secret"], 64, "must be digest:USER:PASSWORD"),
-        (["--sasl", "digest", "alice:secret"], 64, "must be digest:USER:PASSWORD"),
-        (["--sasl", "kerberos:alice:secret"], 64, "must be digest:USER:PASSWORD"),
+        code = call(None, "--hosts", server.hosts, "--sasl", login, "counter", "/cli").code
+        assert code == (64 if "secret" in login else 0)
+    for login, code, message in [
+        ("", 77, "demands SASL"),
+        ("digest:alice:wrong:secret", 77, "the password"),
+        ("alice:secret", 64, "must be digest:USER:PASSWORD"),
+        ("kerberos:alice:secret", 64, "must be digest:USER:PASSWORD"),
     ]:
-        ran = call(None, "--hosts", digest.hosts, *arguments, "counter", "/cli")
+        ran = call(None, "--hosts", digest.hosts, "counter", "/cli", ZKCOORD_SASL=login)
         assert (ran.code, message in ran.err, "secret" in ran.err) == (code, True, False), ran
 
 
 @pytest.mark.unix("supervising a command")
 def test_a_command_does_not_inherit_the_password(digest: ZooKeeper) -> None:
     ran = run(
-        None, "--hosts", digest.hosts, "lock", "/env", "--", "env", ZKCOORD_SASL="digest:alice:alice-secret"
+        None,
+        "--hosts",
+        digest.hosts,
+        "lock",
+        "--acl",
+        "open",
+        "/env",
+        "--",
+        "env",
+        ZKCOORD_SASL="digest:alice:alice-secret",
     )
     assert (ran.code, "ZKCOORD_TOKEN" in ran.out, "alice-secret" in ran.out) == (0, True, False)

@@ -32,10 +32,11 @@ def connect_in_loop(hosts, **options):
 
 
 CONNECTS = [zkcoord.connect, connect_in_loop, diagnostics.connect_to_inspect]
-VALID = {"auth": ("digest", f"ann:{SECRET}"), "sasl": Sasl.digest("ann", SECRET)}
+VALID = {"auth": ("digest", f"ann:{SECRET}"), "sasl": Sasl.digest("ann", SECRET), "acl": "creator"}
 MISTAKES = [
     {"session_timeout": -1, **VALID},
-    {"acl": "nobody", "tls": Tls(key_password=SECRET), **VALID},
+    {**VALID, "acl": "nobody", "tls": Tls(key_password=SECRET)},
+    {**VALID, "acl": None},
     {"password": SECRET},
     {"auth": f"ann:{SECRET}"},
     {"auth": [("digest", f"ann:{SECRET}"), ("digest", 5)]},

@@ -388,23 +388,3 @@ def test_a_signal_during_the_last_statement_of_a_block_releases_the_lock(sandbox
             print(getattr(entered, "guard", entered).is_held, client.once("/a").status().last_success)
     """)
     assert program.communicate(timeout=TIMEOUT) == ("False None\n", "")
-
-
-def test_a_message_to_a_stderr_without_a_reader_raises_no_sigpipe(sandbox):
-    program = sandbox.run_python("""
-        import os
-        signal.signal(signal.SIGPIPE, signal.SIG_DFL)
-        reader, writer = os.pipe()
-        os.dup2(writer, 2)
-        os.close(reader)
-        election = zkcoord.connect(hosts, session_timeout=20).election("/a")
-
-        def lead(guard):
-            guard.max_hold(0.01)
-            guard.lost.wait()
-            election.leave()
-
-        election.run(lead)
-    """)
-    program.communicate(timeout=TIMEOUT)
-    assert program.returncode == 0

@@ -63,7 +63,7 @@ def test_a_with_block_leaves_a_shared_client_open(sandbox):
 def test_equal_arguments_share_a_client_without_waiting_for_a_server():
     def get(password):
         return zkcoord.shared_client(
-            REFUSING, sasl=zkcoord.Sasl.digest("ann", password), auth=[("digest", "a:b")]
+            REFUSING, sasl=zkcoord.Sasl.digest("ann", password), auth=[("digest", "a:b")], acl="open"
         )
 
     with closing(get("one")) as one, closing(get("two")) as two:

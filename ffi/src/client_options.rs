@@ -21,7 +21,7 @@ pub struct zkcoord_options {
     auth: Vec<(String, Vec<u8>)>,
     sasl: Option<Sasl>,
     tls: Option<Tls>,
-    acl: Acl,
+    acl: Option<Acl>,
     max_ephemeral_bytes: Option<usize>,
     wait: Option<bool>,
 }
@@ -232,14 +232,15 @@ exported! {
 }
 
 exported! {
-    /// Sets who may access the nodes that the client creates: "open" (everyone; the default), "creator" (only clients
-    /// that authenticated like the creator), or "read" (the creator has all rights, everyone may read).
+    /// Sets who may access the nodes that the client creates: "open" (everyone), "creator" (only clients
+    /// that authenticated like the creator), or "read" (the creator has all rights, everyone may read). A client with auth or
+    /// SASL must set this; for others the default is "open".
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other name.
     fn zkcoord_options_set_acl(options: Option<&mut zkcoord_options>, acl: *const c_char) {
         let options = given("options", options)?;
         // SAFETY: borrowed for the call.
-        options.acl = Acl::from_name(unsafe { text("acl", acl) }?)?;
+        options.acl = Some(Acl::from_name(unsafe { text("acl", acl) }?)?);
     }
 }
 
@@ -292,7 +293,7 @@ impl zkcoord_options {
 
     /// Returns core's builder with these options.
     pub(crate) fn builder(&self, hosts: &str) -> ClientBuilder {
-        let mut builder = Client::builder(hosts).acl(self.acl);
+        let mut builder = self.acl.into_iter().fold(Client::builder(hosts), ClientBuilder::acl);
         if let Some(timeout) = self.session_timeout {
             builder = builder.session_timeout(timeout);
         }

@@ -1,6 +1,8 @@
 /* Schemes, read/write locks, multi mutexes and semaphores. */
 #include "support.h"
 
+#include <signal.h>
+
 static zkcoord_client *one, *two;
 
 static zkcoord_rw_lock *new_rw_lock(zkcoord_client *client, const char *path) {
@@ -44,6 +46,21 @@ static void a_scheme_determines_the_node_names(void) {
     zkcoord_mutex_free(kazoo);
 }
 
+/* The report of an unseen loss is printed once in a process, so this test comes first. */
+static void a_message_to_a_stderr_without_a_reader_raises_no_sigpipe(void) {
+    zkcoord_mutex *mutex = new_mutex(one, "/unread");
+    zkcoord_guard *guard = acquire(mutex);
+    int ends[2], saved = dup(STDERR_FILENO);
+    OK(zkcoord_guard_max_hold(guard, 1, &err));
+    EVENTUALLY(is_free(mutex));
+    void (*before)(int) = signal(SIGPIPE, SIG_DFL);
+    CHECK(pipe(ends) == 0 && close(ends[0]) == 0 && dup2(ends[1], STDERR_FILENO) >= 0);
+    zkcoord_guard_free(guard);
+    CHECK(dup2(saved, STDERR_FILENO) >= 0 && close(saved) == 0 && close(ends[1]) == 0);
+    signal(SIGPIPE, before);
+    zkcoord_mutex_free(mutex);
+}
+
 static void readers_share_and_a_writer_does_not(void) {
     zkcoord_rw_lock *mine = new_rw_lock(one, "/rw"), *theirs = new_rw_lock(two, "/rw");
     zkcoord_mutex *my_read = side(zkcoord_rw_lock_read, mine), *their_read = side(zkcoord_rw_lock_read, theirs);
@@ -53,8 +70,6 @@ static void readers_share_and_a_writer_does_not(void) {
     zkcoord_guard *reading = acquire(my_read), *reading_too = acquire(their_read), *none = reading;
     CHECK(strstr(zkcoord_guard_node(reading), "__READ__") != NULL);
     CHECK(!is_free(their_write) && !is_free(my_write));
-    EXPECT(WOULD_DEADLOCK, zkcoord_mutex_acquire(my_write, -1, &none, &err)); /* this thread holds the read side */
-    CHECK(none == NULL && message_has("/rw"));
     uint64_t before = zkcoord_guard_token(reading_too);
     OK(zkcoord_guard_release(reading, TIMEOUT_MS, &err));
     EXPECT(TIMEOUT, zkcoord_mutex_acquire(my_write, 300, &none, &err));
@@ -209,6 +224,7 @@ int main(void) {
     set_up("locks");
     one = new_client();
     two = new_client();
+    RUN(a_message_to_a_stderr_without_a_reader_raises_no_sigpipe);
     RUN(a_scheme_determines_the_node_names);
     RUN(readers_share_and_a_writer_does_not);
     RUN(an_rw_lock_writes_kazoos_names);

@@ -34,7 +34,7 @@ static void permits_are_for_all_clients_together(void) {
     EXPECT(TIMEOUT, zkcoord_rate_limiter_acquire(theirs, 1, 0, &err));
     zkcoord_stats *stats = NULL;
     OK(zkcoord_rate_limiter_stats(mine, &stats, &err));
-    CHECK(zkcoord_stats_count(stats) == 1 && zkcoord_stats_timeouts(stats) == 0);
+    CHECK(zkcoord_stats_count(stats) == 1 && zkcoord_stats_timeouts(stats) == 1);
     zkcoord_stats_free(stats);
     zkcoord_rate_limiter_free(theirs);
     zkcoord_rate_limiter_free(mine);

@@ -127,8 +127,8 @@ static void arguments_are_checked() {
     CHECK(throws(Status::connection_lost, [] {
         (void)Client::connect(getenv("ZKCOORD_TESTKIT_REFUSING"), zkcoord::Options().connect_timeout(300ms));
     }));
-    CHECK(
-        throws(Status::not_authorized, [] { (void)Client::connect(hosts, zkcoord::Options().sasl_digest("a", "b")); }));
+    CHECK(throws(Status::not_authorized,
+                 [] { (void)Client::connect(hosts, zkcoord::Options().acl("open").sasl_digest("a", "b")); }));
     CHECK(throws(Status::invalid_argument,
                  [] { (void)Client::connect(hosts, zkcoord::Options().sasl_kerberos("zookeeper", "zk1:2181")); }));
     const auto limited = [](std::size_t max) {

@@ -454,7 +454,7 @@ def connect(
     identity: str | None,
     auth: list[tuple[str, bytes]],
     sasl: _SaslOptions | None,
-    acl: str,
+    acl: str | None,
     tls: _TlsOptions | None,
     max_ephemeral_bytes: int,
     wait: bool,

@@ -55,7 +55,7 @@ def connect(
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
     sasl: Sasl | None = None,
     tls: Tls | None = None,
-    acl: Acl = "open",
+    acl: Acl | None = None,
     max_ephemeral_bytes: int = 2_000_000,
     wait: bool = True,
 ) -> Client:
@@ -77,7 +77,7 @@ def connect(
             ``hosts`` begin with ``tcp+tls://``, which is equivalent to ``Tls()``.
         acl: The permissions of the nodes that this client creates. ``"open"``: everybody has all of them.
             ``"creator"``: only clients authenticated like this one. ``"read"``: as ``"creator"``, and everybody may
-            read.
+            read. It is required with ``auth`` or ``sasl``; otherwise ``None`` stands for ``"open"``.
         max_ephemeral_bytes: The bytes that the paths of this client's ephemeral nodes may have in all; a call that
             needs one more node raises :class:`QuotaExceeded`. The default is enough for 25,000 locks like
             ``/locks/orders/4711``. Servers do not start again after a session with more than twice their

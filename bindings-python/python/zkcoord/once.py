@@ -76,8 +76,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             fn: The job, which runs on this thread and should stop when ``guard.lost`` is set. If it raises, the
                 error is logged, and the run is retried after 1 to 30 seconds, or as ``attempts`` allows, except
                 with ``on="start"``.
-            on_error: Gets each exception of ``fn``. Without it, a program that has not configured ``logging`` gets
-                the traceback on stderr. If the handler raises, so does this method.
+            on_error: Gets each exception of ``fn``. If the handler raises, so does this method.
 
         Raises:
             InvalidArgument: The job has neither ``schedule`` nor ``every``, or ``fn`` is not a plain function.
@@ -85,7 +84,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """
         functions.function(fn)
         handler = None if on_error is None else functions.callback("on_error", on_error)
-        run = self._serving(has_handler=handler is not None)
+        run = self._serving(has_handler=on_error is not None)
         with run:
             while offer := run.native.next().wait():
                 if call := run.start(offer, Guard):

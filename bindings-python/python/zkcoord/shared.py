@@ -23,7 +23,7 @@ class _Options(TypedDict, total=False):
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None
     sasl: Sasl | None
     tls: Tls | None
-    acl: Acl
+    acl: Acl | None
     max_ephemeral_bytes: int
     wait: bool
 

@@ -82,7 +82,7 @@ def test_refusals_by_an_acl_are_reported(sandbox: Sandbox) -> None:
         assert (ran.code, ran.json()["status"], permissions["status"]) == (1, "fail", "fail")
         assert "creating a node in /lock: the ACL does not allow it; check auth" in permissions["message"]
         assert "--auth" in permissions["advice"]
-        assert call(sandbox, "--auth", "digest:owner:secret", "doctor", "/lock").code == 0
+        assert call(sandbox, "doctor", "/lock", ZKCOORD_AUTH="digest:owner:secret").code == 0
 
 
 def test_unreachable_servers_are_reported(sandbox: Sandbox) -> None:

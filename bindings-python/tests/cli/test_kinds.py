@@ -179,5 +179,5 @@ def test_a_held_lock_does_not_hide_the_counter_at_its_path(sandbox: Sandbox) -> 
 
 @pytest.mark.parametrize("command", ["inspect", "revoke", "members", "counter", "limit", "value"])
 def test_an_unreadable_node_is_not_reported_as_unused(sandbox: Sandbox, command: str) -> None:
-    assert call(sandbox, "--auth", "digest:a:b", "--acl", "creator", "value", PATH, "set", "x").code == 0
+    assert call(sandbox, "--acl", "creator", "value", PATH, "set", "x", ZKCOORD_AUTH="digest:a:b").code == 0
     assert call(sandbox, *command.split(), PATH)[:2] == (77, "")

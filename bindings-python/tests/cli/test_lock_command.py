@@ -24,7 +24,7 @@ def test_a_command_runs_with_the_token_and_the_path(sandbox: Sandbox) -> None:
 
 
 def test_the_command_does_not_get_the_credentials(sandbox: Sandbox) -> None:
-    ran = run(sandbox, "lock", "/lock", "--", "env", ZKCOORD_AUTH="digest:owner:s3cret")
+    ran = run(sandbox, "lock", "/lock", "--", "env", ZKCOORD_AUTH="digest:owner:s3cret", ZKCOORD_ACL="open")
     assert ran.code == 0
     assert "ZKCOORD_LOCK=/lock" in ran.out
     assert "s3cret" not in ran.out
@@ -33,7 +33,15 @@ def test_the_command_does_not_get_the_credentials(sandbox: Sandbox) -> None:
 def test_the_command_gets_the_name_of_a_file_with_credentials(sandbox: Sandbox, tmp_path: Path) -> None:
     (file := tmp_path / "auth").write_text("digest:owner:s3cret\n")
     assert run(sandbox, "--acl", "creator", "counter", "/n", "set", "7", ZKCOORD_AUTH=f"@{file}").code == 0
-    ran = run(sandbox, "lock", "/lock", "--", *words("counter", "/n"), ZKCOORD_AUTH=f"@{file}")
+    ran = run(
+        sandbox,
+        "lock",
+        "/lock",
+        "--",
+        *words("counter", "/n"),
+        ZKCOORD_AUTH=f"@{file}",
+        ZKCOORD_ACL="creator",
+    )
     assert ran == (0, "7\n", "")
 
 

@@ -34,7 +34,7 @@ def test_ambiguous_durations_are_refused(text: str) -> None:
 
 def test_credentials_with_a_line_end_or_quotes_are_the_same_user(sandbox: Sandbox, tmp_path: Path) -> None:
     owner = "digest:owner:secret"
-    assert call(sandbox, "--auth", owner, "--acl", "creator", "counter", "/n", "add").code == 0
+    assert call(sandbox, "--acl", "creator", "counter", "/n", "add", ZKCOORD_AUTH=owner).code == 0
     file = tmp_path / "auth"
     file.write_text(f'"{owner}"\r\n', encoding="utf-8-sig")
     for given in (f"{owner}\n", f"{owner}\r", f'"{owner}"', f"'{owner}'\r\n", f'"@{file}"', f"@{file}\r"):
@@ -65,7 +65,9 @@ def test_empty_hosts_are_refused(sandbox: Sandbox) -> None:
         ["inspect", "/lock", "--auth", "@s3cret"],
         ["inspect", "/lock", "--tls-key-password", "my", "s3cret"],
         ["inspect", "/lock", "--tls-key-password", "@s3cret"],
-        ["inspect", "/lock", "--tls-cert", __file__, "--tls-key", "s3cret", "--tls-key-password", __file__],
+        ["inspect", "/lock", "--tls-cert", __file__, "--tls-key", "s3cret"],
+        ["inspect", "/lock", "--auth", "digest:user:s3cret"],
+        ["inspect", "/lock", "--sasl=digest:user:s3cret"],
     ],
 )
 def test_a_misplaced_password_is_not_shown(sandbox: Sandbox, arguments: list[str]) -> None:
@@ -92,7 +94,9 @@ def test_a_secret_file_in_utf_16_is_refused_by_name(tmp_path: Path, encoding: st
 def test_a_second_line_is_refused_and_not_shown(tmp_path: Path, option: str, text: str) -> None:
     (file := tmp_path / "secret").write_text(text)
     for given, source in ((f"@{file}", f"the file {file}"), (text, "the value")):
-        ran = call(None, "--hosts", REFUSING, option, given, "ls", "/")
+        variable = "ZKCOORD_" + option[2:].upper().replace("-", "_")
+        key = ["--tls-key", __file__] if "tls" in option else []
+        ran = call(None, "--hosts", REFUSING, *key, "ls", "/", **{variable: given})
         assert (ran.code, f"{option}: {source} has a second line" in ran.err, "s3cret" in ran.err) == (
             64,
             True,

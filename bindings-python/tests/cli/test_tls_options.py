@@ -31,7 +31,8 @@ def test_the_password_of_a_key_is_not_passed_on_to_the_command(secure: ZooKeeper
     known = ["--hosts", tls["hosts"] + sandbox.root, "--tls-ca", tls["ca"], "--tls-cert", tls["cert"]]
     known += ["--tls-key", encrypted_key(secure)]
     assert (
-        "answers: standalone" in call(sandbox, *known, "--tls-key-password", "secret", "doctor", "/lock").out
+        "answers: standalone"
+        in call(sandbox, *known, "doctor", "/lock", ZKCOORD_TLS_KEY_PASSWORD="secret").out
     )
     assert "set tls.key_password" in call(sandbox, *known, "doctor", "/lock").err
     ran = run(sandbox, *known, "lock", "/lock", "--", "env", ZKCOORD_TLS_KEY_PASSWORD="secret\n")

@@ -53,7 +53,7 @@ COMMANDS = ("lock", "once", "elect", "inspect", "counter", "limit", "doctor", "v
         (["value", "/v", "delete", "x"], "takes no data"),
         (["lock", "--max-hold", "0", "/lock", "--", "true", "--json"], "error: --max-hold 0: must be more"),
         (["counter", "/n", "watch", "3"], "takes no number"),
-        (["--auth", "secret", "inspect", "/lock"], "--auth: must be SCHEME:SECRET"),
+        (["--auth", "secret", "inspect", "/lock"], "use @FILE, or set ZKCOORD_AUTH"),
         (["--auth", "@/nowhere/file", "inspect", "/lock"], "No such file"),
         (["--hosts", "a b", "inspect", "/lock"], "hosts"),
     ],
@@ -124,10 +124,16 @@ def test_credentials_come_from_a_file_or_the_environment(
     ran = run(sandbox, "lock", "--try", "/n/lock", "--", "true")
     assert ran.code == 77
     assert "ACL does not allow it" in ran.err
-    assert (
-        run(sandbox, "lock", "--try", "/n/lock", "--", "true", ZKCOORD_AUTH="digest:owner:secret").code == 0
-    )
-    assert run(sandbox, "lock", "--auth", "digest:owner:secret", "/n/lock", "--", "true").code == 0
+    login = {"ZKCOORD_AUTH": "digest:owner:secret"}
+    assert run(sandbox, "lock", "--try", "/n/lock", "--", "true", **login, ZKCOORD_ACL="creator").code == 0
+    assert run(sandbox, "counter", "/n", **login) == (0, "1\n", "")
+    for command in (
+        ["lock", "/n/lock", "--", "true"],
+        ["counter", "/n", "add"],
+        ["once", "/n/job", "--pause"],
+    ):
+        ran = run(sandbox, *command, **login)
+        assert (ran.code, "acl: must be named" in ran.err) == (64, True), ran
 
 
 @pytest.mark.parametrize("command", [["doctor", "/lock"], ["counter", "/n"]])

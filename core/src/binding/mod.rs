@@ -71,3 +71,4 @@ mod guard;
 pub use crate::client::expiry::before_expiry;
 pub use crate::client::{drain_at_exit, hold_back_at_exit};
 pub use crate::locks::LossHandler;
+pub use crate::util::stderr::rely_on_log;

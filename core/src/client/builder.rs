@@ -6,12 +6,17 @@ use std::time::Duration;
 
 use crate::client::Client;
 use crate::defaults;
-use crate::error::{Error, Result};
+use crate::error::{Error, ErrorCode, Result};
 use crate::op::Op;
 use crate::runtime::Runtime;
 use crate::session::{Acl, ClientOptions};
 use crate::session::{ConnectString, Supervisor, TlsCredentials, without_credentials};
 use crate::session::{Sasl, Tls};
+
+/// There is no default for a client that logs in. `open` would expose its nodes, and `creator` can keep a server from starting.
+const ACL_NOT_NAMED: &str = "acl: must be named with auth or sasl, because a login alone protects no node. Choose \"creator\" to \
+     admit only this user, \"read\" to let others read, or \"open\". With the first two, also set one value and keep it: a \
+     server before 3.9.4 can fail to start if no persistent node has that ACL (ZOOKEEPER-4846)";
 
 /// The options of a client, and the call that connects it. Returned by [`Client::builder`].
 ///
@@ -41,7 +46,7 @@ pub struct ClientBuilder {
     auth: Vec<(String, Vec<u8>)>,
     sasl: Option<Sasl>,
     tls: Option<Tls>,
-    acl: Acl,
+    acl: Option<Acl>,
     max_ephemeral_bytes: usize,
     wait: bool,
 }
@@ -58,7 +63,7 @@ impl ClientBuilder {
             auth: Vec::new(),
             sasl: None,
             tls: None,
-            acl: Acl::Open,
+            acl: None,
             max_ephemeral_bytes: defaults::MAX_EPHEMERAL_BYTES,
             wait: defaults::WAIT,
         }
@@ -127,7 +132,7 @@ impl ClientBuilder {
     /// ```no_run
     /// # use zkcoord::Client;
     /// # async fn example() -> zkcoord::Result<()> {
-    /// let client = Client::builder("zk1:2181/app").auth("digest", "report:secret").connect().await?;
+    /// let client = Client::builder("zk1:2181/app").auth("digest", "report:secret").acl(zkcoord::Acl::Creator).connect().await?;
     /// # Ok(()) }
     /// ```
     pub fn auth(mut self, scheme: impl Into<String>, credentials: impl Into<Vec<u8>>) -> ClientBuilder {
@@ -141,7 +146,7 @@ impl ClientBuilder {
     /// ```no_run
     /// # use zkcoord::{Client, Sasl};
     /// # async fn example() -> zkcoord::Result<()> {
-    /// let client = Client::builder("zk1:2181/app").sasl(Sasl::kerberos("zookeeper", None)).connect().await?;
+    /// let client = Client::builder("zk1:2181/app").sasl(Sasl::kerberos("zookeeper", None)).acl(zkcoord::Acl::Creator).connect().await?;
     /// # Ok(()) }
     /// ```
     pub fn sasl(mut self, sasl: Sasl) -> ClientBuilder {
@@ -164,7 +169,8 @@ impl ClientBuilder {
         self
     }
 
-    /// Sets the permissions of the nodes that this client creates. Default [`Acl::Open`].
+    /// Sets the permissions of the nodes that this client creates. With [`auth`](Self::auth) or [`sasl`](Self::sasl) it is required, and
+    /// otherwise the default is [`Acl::Open`].
     ///
     /// # Examples
     /// ```no_run
@@ -174,7 +180,7 @@ impl ClientBuilder {
     /// # Ok(()) }
     /// ```
     pub fn acl(mut self, acl: Acl) -> ClientBuilder {
-        self.acl = acl;
+        self.acl = Some(acl);
         self
     }
 
@@ -259,10 +265,13 @@ impl ClientBuilder {
             auth: self.auth,
             sasl: self.sasl,
             tls: credentials.map(Arc::new),
-            acl: self.acl,
+            acl: self.acl.unwrap_or(Acl::Open),
             max_ephemeral_bytes: self.max_ephemeral_bytes,
         };
         options.check()?;
+        if self.acl.is_none() && (!options.auth.is_empty() || options.sasl.is_some()) {
+            return Err(Error::new(ErrorCode::InvalidArgument, ACL_NOT_NAMED));
+        }
         Ok(options)
     }
 }

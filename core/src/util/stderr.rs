@@ -2,11 +2,18 @@
 //! by default.
 
 use std::io::Write;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+
+static IS_LOG_SHOWN: AtomicBool = AtomicBool::new(false);
+
+/// Stops the printing, for a language whose log goes to stderr by default. Every line is logged too.
+pub fn rely_on_log() {
+    IS_LOG_SHOWN.store(true, Ordering::Relaxed);
+}
 
 /// Prints one line. Don't call this on the runtime's thread, because a full pipe blocks.
 pub(crate) fn print(node: &str, message: &str) {
-    if cfg!(not(simulation)) && !is_broken() {
+    if cfg!(not(simulation)) && !IS_LOG_SHOWN.load(Ordering::Relaxed) && !is_broken() {
         // Unlike eprintln!, this does not panic if the stream is closed.
         drop(std::io::stderr().write_all(format!("zkcoord: lock {node}: {message}\n").as_bytes()));
     }

@@ -183,7 +183,7 @@ fn a_waiter_need_not_read_the_nodes_ahead_of_its_predecessor() {
     let owner = Client::builder(hosts).auth("digest", "owner:secret");
     let hidden = owner.clone().acl(Acl::Creator).connect().wait().unwrap();
     let holder = hidden.mutex("/lock").acquire().wait().unwrap();
-    let mut next = owner.connect().wait().unwrap().mutex("/lock").acquire();
+    let mut next = owner.acl(Acl::Open).connect().wait().unwrap().mutex("/lock").acquire();
     assert!(is_waiting(&mut next));
     sandbox.await_children("/lock", 2);
     let mut last = sandbox.client().mutex("/lock").acquire();

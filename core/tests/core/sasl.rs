@@ -23,7 +23,7 @@ fn alice() -> Sasl {
 }
 
 fn builder(hosts: &str) -> ClientBuilder {
-    Client::builder(hosts).session_timeout(SESSION).connect_timeout(TIMEOUT)
+    Client::builder(hosts).acl(Acl::Open).session_timeout(SESSION).connect_timeout(TIMEOUT)
 }
 
 /// Returns the message with which `connect` fails.
@@ -33,6 +33,15 @@ fn refusal(builder: ClientBuilder, code: ErrorCode) -> String {
     assert_eq!(error.code(), code, "{error}");
     assert!(!format!("{shown} {error} {error:?}").contains("secret"), "{shown} {error:?}");
     error.message().to_owned()
+}
+
+#[test]
+fn a_login_needs_a_named_acl() {
+    let builder = || Client::builder(shared().hosts());
+    for login in [builder().sasl(alice()), builder().auth("digest", "alice:secret").wait(false)] {
+        let message = refusal(login, ErrorCode::InvalidArgument);
+        assert!(message.starts_with("acl: must be named") && message.contains("ZOOKEEPER-4846"), "{message}");
+    }
 }
 
 /// Holds a lock that only its creator may touch, while each of three connections is cut.

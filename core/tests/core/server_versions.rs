@@ -157,7 +157,11 @@ fn clickhouse_keeper_is_refused_by_name() {
     assert_eq!(requests(&proxy, code::CLOSE_SESSION), 2, "its sessions are closed");
     assert!(!proxy.frames().iter().any(|frame| frame.path.is_some()), "it is asked for no node");
 
-    let login = Client::builder(proxy.address()).sasl(Sasl::digest("user", "password")).connect().wait();
+    let login = Client::builder(proxy.address())
+        .sasl(Sasl::digest("user", "password"))
+        .acl(zkcoord::Acl::Open)
+        .connect()
+        .wait();
     let error = login.unwrap_err();
     assert!(error.message().starts_with(&named), "{error}");
 }

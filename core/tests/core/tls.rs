@@ -193,7 +193,7 @@ fn digest_authentication_works_over_tls() {
     let stranger = connected(plain.clone());
     let error = stranger.counter("/private").add(1).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::NotAuthorized, "{error}");
-    let same = connected(plain.auth("digest", "owner:secret"));
+    let same = connected(plain.auth("digest", "owner:secret").acl(Acl::Open));
     assert_eq!(same.counter("/private").add(1).wait().unwrap(), 3);
 }
 

@@ -160,8 +160,9 @@ fn a_secret_in_place_of_a_path_is_not_shown() {
             refusal(tls.key_password(file("client.key")));
         }
     }
-    let swapped =
-        Client::builder(zkcoord_testkit::refusing_address()).auth(format!("user:{PASSWORD}"), "digest");
+    let swapped = Client::builder(zkcoord_testkit::refusing_address())
+        .auth(format!("user:{PASSWORD}"), "digest")
+        .acl(zkcoord::Acl::Open);
     let error = swapped.connect().wait().unwrap_err();
     assert!(
         error.message().contains("scheme first") && !format!("{error:?}").contains(PASSWORD),

@@ -101,7 +101,7 @@ impl Attack {
     fn contend(&self, number: usize, linger: Duration, proxy: &Proxy, mut random: Rng) {
         let hosts = format!("{}{}", proxy.address(), self.sandbox.root);
         let client = Client::builder(hosts).session_timeout(SESSION).connect().wait().unwrap();
-        let mutex = client.mutex("/lock").linger(linger);
+        let mutex = client.mutex("/lock").scheme(zkcoord::Scheme::Curator).linger(linger);
         while !self.is_over() {
             let start = Instant::now();
             for _ in 0..random.u8(1..10) {

@@ -5,9 +5,7 @@ from __future__ import annotations
 import functools
 import inspect
 import sys
-import traceback
 from collections.abc import Callable
-from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
 
@@ -124,16 +122,9 @@ class OnceOperations(Recipe[_zkcoord.Once]):
         """
         self._native.leave()
 
-    def _print_failure(self, error: Exception) -> None:
-        """Prints the failure of a job that is served without an error handler."""
-        trace = "".join(traceback.format_exception(error))
-        with suppress(OSError, ValueError):  # a closed stream must not end the loop
-            print(f"zkcoord: the job {self._name} failed\n{trace}", end="", file=sys.stderr)
-
     def _serving(self, *, has_handler: bool) -> Run[None]:
-        native = self._native.run_loop(enclosing_functions())
         return Run(
-            native, self._client, is_job=True, print_failure=None if has_handler else self._print_failure
+            self._native.run_loop(enclosing_functions()), self._client, is_job=True, has_handler=has_handler
         )
 
     def _begin(

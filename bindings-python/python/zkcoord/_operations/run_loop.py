@@ -6,7 +6,6 @@ import sys
 import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from functools import partial
 from typing import Generic, Self, TypeVar
 
 from zkcoord import _zkcoord
@@ -29,10 +28,10 @@ class Run(Generic[_T]):
         client: object,
         *,
         is_job: bool = False,
-        print_failure: Callable[[Exception], None] | None = None,
+        has_handler: bool = True,
     ) -> None:
-        self._print_failure = print_failure
         self._is_job = is_job
+        self._has_handler = has_handler
         self.native = native
         self._client = client
         self._results: list[_T | None] = []
@@ -114,9 +113,10 @@ class Call(Generic[_T, _Guard]):
         elif verdict == "report" and isinstance(error, Exception):
             self.error = error
         if failure is not None:
-            prints = self._run._print_failure
             log.failure(
-                failure, error, partial(prints, self.error) if prints and self.error is not None else None
+                failure,
+                error,
+                is_handled=verdict == "raise" or (verdict == "report" and self._run._has_handler),
             )
         return not isinstance(error, GeneratorExit)
 

@@ -56,7 +56,7 @@ def connect(
     auth: tuple[str, str | bytes] | Sequence[tuple[str, str | bytes]] | None = None,
     sasl: Sasl | None = None,
     tls: Tls | None = None,
-    acl: Acl = "open",
+    acl: Acl | None = None,
     max_ephemeral_bytes: int = 2_000_000,
     wait: bool = True,
 ) -> Awaiting[Client]:

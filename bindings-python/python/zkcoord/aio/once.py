@@ -73,7 +73,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """
         functions.async_function(fn)
         handler = None if on_error is None else _arguments.function("on_error", on_error)
-        run = self._serving(has_handler=handler is not None)
+        run = self._serving(has_handler=on_error is not None)
         with run:
             while offer := await result_of(run.native.next()):
                 if call := run.start(offer, Guard):

@@ -8,6 +8,7 @@ Each command has its own module here. They share ``options.py`` (arguments, and 
 from __future__ import annotations
 
 import gc
+import logging
 import sys
 from collections.abc import Sequence
 from importlib import import_module
@@ -56,8 +57,8 @@ examples:
   zkcoord doctor /locks/report                       look for problems
   zkcoord dev                                        run a throwaway ZooKeeper to try all this
 
-environment: ZKCOORD_HOSTS, ZKCOORD_AUTH, ZKCOORD_SASL and ZKCOORD_TLS_KEY_PASSWORD set the defaults
-for --hosts, --auth, --sasl and --tls-key-password.
+environment: ZKCOORD_HOSTS, ZKCOORD_AUTH, ZKCOORD_SASL, ZKCOORD_ACL and ZKCOORD_TLS_KEY_PASSWORD set
+the defaults for --hosts, --auth, --sasl, --acl and --tls-key-password.
 exit codes: 0 success, 64 usage error, 65 another kind of object at PATH, 69 no server reachable,
 75 timed out, 77 not authorized; lock, once and elect otherwise pass on their command's exit code.
 For the full list, see docs/cli.md.
@@ -67,6 +68,8 @@ For the full list, see docs/cli.md.
 def main(arguments: Sequence[str] | None = None) -> int:
     """Runs one command, by default that of this process's arguments, and returns the exit code."""
     streams.repair()
+    # The commands report what matters themselves, and in JSON if they are asked to.
+    logging.getLogger("zkcoord").addHandler(logging.NullHandler())
     words = sys.argv[1:] if arguments is None else arguments
     parser = _parser(words)
     if arguments is not None:

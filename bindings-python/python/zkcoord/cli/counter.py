@@ -68,7 +68,9 @@ def run(given: argparse.Namespace, out: Console) -> int:
         )
     if given.action in ("get", "delete", "watch") and number is not None:
         given.parser.error(f"{given.action}: takes no number, but got {number}")
-    with options.session(given, out, creates=given.action in ("add", "set")) as client:
+    with options.session(
+        given, out, creates=given.action in ("add", "set"), writes=given.action == "delete"
+    ) as client:
         counter = client.counter(given.path, format=given.format or "i64")
         kind = _checked_kind(client, given)
 

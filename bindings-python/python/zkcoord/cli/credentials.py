@@ -14,13 +14,6 @@ from zkcoord.sasl import Sasl
 _AUTH_FORM = "must be SCHEME:SECRET, like digest:user:password, or @FILE"
 
 
-def checked_auth(text: str) -> str:
-    """Checks ``--auth`` before a later message can show the password of ``--auth digest user:password``."""
-    if text and ":" not in text and not _unquoted(text).startswith("@"):
-        raise argparse.ArgumentTypeError(_AUTH_FORM)
-    return text
-
-
 def auth(options: argparse.Namespace) -> tuple[str, bytes] | None:
     """Returns the scheme and the credentials from ``--auth`` or the environment."""
     given = _unquoted(options.auth or os.environ.get("ZKCOORD_AUTH", ""))
@@ -40,10 +33,8 @@ _SASL_FORM = "must be digest:USER:PASSWORD, kerberos, kerberos:SERVICE[/HOST] or
 
 
 def checked_sasl(text: str) -> str:
-    """Checks ``--sasl`` before a later message can show the password of ``--sasl digest user:password``."""
-    if text and not _unquoted(text).startswith(("digest:", "kerberos", "@")):
-        raise argparse.ArgumentTypeError(_SASL_FORM)
-    return text
+    """Checks ``--sasl``, which must not contain a password."""
+    return text if _unquoted(text).startswith("kerberos") else secret.file_argument("ZKCOORD_SASL")(text)
 
 
 def sasl(options: argparse.Namespace) -> Sasl | None:

@@ -104,7 +104,7 @@ def _run_checks(given: argparse.Namespace) -> Iterator[Check]:
     yield from _check_servers(servers)
     try:
         started = time.monotonic()
-        client = options.connect(given, create_chroot=False)
+        client = options.connect(given, create_chroot=False, writes=False)
     except InvalidArgument:
         raise  # invalid usage is not a finding
     except ZkcoordError as error:

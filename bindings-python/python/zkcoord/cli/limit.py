@@ -72,7 +72,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
         given.parser.error("pause: give a duration, like 30s or 5m")
     if action != "pause" and given.duration is not None:
         given.parser.error(f"{action}: takes no duration")
-    with options.session(given, out, creates=action == "set") as client:
+    with options.session(given, out, creates=action == "set", writes=action != "show") as client:
         limiter = client.rate_limiter(given.path)
         detail = _detail(client, given)
         if action == "set" or (action == "unset" and detail):

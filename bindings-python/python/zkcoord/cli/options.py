@@ -153,21 +153,20 @@ def _common() -> Parser:
     add("--identity", metavar="TEXT", help="the name that other clients see in the queue; default: host:pid")
     add(
         "--auth",
-        metavar="SCHEME:SECRET",
-        type=credentials.checked_auth,
-        help="credentials like digest:user:password, or @FILE to read them from a file; default: $ZKCOORD_AUTH. "
-        "Prefer the file or the variable: other users of this machine can see arguments",
+        metavar="@FILE",
+        type=secret.file_argument("ZKCOORD_AUTH"),
+        help="a file with credentials like digest:user:password; default: $ZKCOORD_AUTH, which may also hold them itself",
     )
     add(
         "--sasl",
         metavar="LOGIN",
         type=credentials.checked_sasl,
-        help="digest:USER:PASSWORD, kerberos, kerberos:SERVICE[/HOST], or @FILE; default: $ZKCOORD_SASL",
+        help="kerberos, kerberos:SERVICE[/HOST], or @FILE with digest:USER:PASSWORD; default: $ZKCOORD_SASL",
     )
     add(
         "--acl",
         choices=("open", "creator", "read"),
-        help="the permissions for new nodes; default: open",
+        help="the permissions for new nodes, required with a login; default: $ZKCOORD_ACL, or open",
     )
     add(
         "--tls",
@@ -179,8 +178,9 @@ def _common() -> Parser:
     add("--tls-key", metavar="FILE", help="the client certificate's private key")
     add(
         "--tls-key-password",
-        metavar="SECRET",
-        help="the password for an encrypted key, or @FILE; default: $ZKCOORD_TLS_KEY_PASSWORD",
+        metavar="@FILE",
+        type=secret.file_argument("ZKCOORD_TLS_KEY_PASSWORD"),
+        help="a file with the password for an encrypted key; default: $ZKCOORD_TLS_KEY_PASSWORD",
     )
     add("--no-verify-hostname", action="store_true", help="accept a certificate issued for another host")
     return made
@@ -194,7 +194,7 @@ _DEFAULTS = {
     "identity": None,
     "auth": None,
     "sasl": None,
-    "acl": "open",
+    "acl": None,
     "tls": False,
     "tls_ca": None,
     "tls_cert": None,
@@ -246,10 +246,6 @@ def parse(parser: Parser, arguments: Sequence[str]) -> argparse.Namespace:
     if getattr(parsed, "any", False):
         parsed.paths = list(dict.fromkeys([parsed.path, *(word for word in unknown if word.startswith("/"))]))
         unknown = [word for word in unknown if word not in parsed.paths]
-    has_secret = parsed.auth or parsed.sasl or parsed.tls_key_password
-    if has_secret and isinstance(paths := getattr(parsed, "path", None), list) and len(paths) > 1:
-        # The rest of a password would be shown as an invalid path.
-        unknown += [path for path in paths if not path.startswith("/")]
     if unknown:
         advice = "; put -- before the command to run" if parsed.takes_command and command is None else ""
         if unknown[0].startswith("-"):
@@ -259,8 +255,6 @@ def parse(parser: Parser, arguments: Sequence[str]) -> argparse.Namespace:
                 advice += flock.advice(option, available)
             # Its value was taken for the next argument, so the others are not to blame.
             parsed.parser.error(f"there is no option {option}{advice}")
-        if has_secret:
-            parsed.parser.error(f"too many arguments; quote a password that has blanks{advice}")
         parsed.parser.error(f"unrecognized arguments: {' '.join(unknown)}{advice}")
     if command is not None and not parsed.takes_command:
         parsed.parser.error(f"unexpected arguments: -- {' '.join(command)}")
@@ -334,11 +328,17 @@ def tls(options: argparse.Namespace) -> Tls | None:
 
 
 def connect(
-    options: argparse.Namespace, within: float | None = None, *, wait: bool = True, create_chroot: bool = True
+    options: argparse.Namespace,
+    within: float | None = None,
+    *,
+    wait: bool = True,
+    create_chroot: bool = True,
+    writes: bool = True,
 ) -> Client:
     """Connects according to the options, and within that many seconds if that is less than they allow.
 
-    0 stands for a quarter of the session timeout, as for the answer to ``try_acquire``.
+    0 stands for a quarter of the session timeout, as for the answer to ``try_acquire``. A command that ``writes`` with a
+    login must name its ACL.
     """
     given: float | None = options.connect_timeout
     default: float = options.session_timeout / 4 if within == 0 else _CONNECT_TIMEOUT
@@ -352,17 +352,22 @@ def connect(
         auth=credentials.auth(options),
         sasl=credentials.sasl(options),
         tls=tls(options),
-        acl=options.acl,
+        acl=options.acl or os.environ.get("ZKCOORD_ACL", "").strip() or (None if writes else "open"),
         wait=wait,
     )
 
 
 @contextmanager
 def session(
-    options: argparse.Namespace, out: Console, within: float | None = None, *, creates: bool = False
+    options: argparse.Namespace,
+    out: Console,
+    within: float | None = None,
+    *,
+    creates: bool = False,
+    writes: bool = False,
 ) -> Iterator[Client]:
     """Connects as :func:`connect` does. Unless the command ``creates`` nodes, a missing chroot is only reported."""
-    with connect(options, within, create_chroot=creates) as client:
+    with connect(options, within, create_chroot=creates, writes=creates or writes) as client:
         if not creates and (problem := chroot_problem(options, client)):
             out.warning(problem)
         yield client

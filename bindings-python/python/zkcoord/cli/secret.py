@@ -1,13 +1,28 @@
-"""Reads a secret from an argument, an environment variable or ``@FILE``. No message shows any part of it."""
+"""Reads a secret from an environment variable or ``@FILE``. No message shows any part of it."""
 
 from __future__ import annotations
 
+import argparse
 import codecs
 import os
+from collections.abc import Callable
 
 from zkcoord.errors import InvalidArgument
 
 _MAX_BYTES = 65_536
+
+
+def file_argument(variable: str) -> Callable[[str], str]:
+    """Returns the check of an option for a secret, which the environment ``variable`` can give instead."""
+
+    def check(text: str) -> str:
+        if text and not text.lstrip(" \t\"'").startswith("@"):
+            raise argparse.ArgumentTypeError(
+                f"takes no password, because all users of this machine can see arguments; use @FILE, or set {variable}"
+            )
+        return text
+
+    return check
 
 
 def read(option: str, given: str) -> bytes:

@@ -64,6 +64,7 @@ pub(crate) fn warn(node: &str) {
     static WARNING: OnceEachProcess = OnceEachProcess::new();
     const MESSAGE: &str =
         "lost while in use, so another client may have held it too; check the guard during long work";
+    tracing::warn!(node, "{MESSAGE}");
     if callback::check_may_wait().is_ok() {
         // Print on this thread, because the process may be about to exit.
         WARNING.print(node, MESSAGE);

@@ -93,7 +93,10 @@ def _serve(given: argparse.Namespace, out: Console) -> int:
 
     address = given.address or _LOOPBACK
     # An exporter that starts during an outage has to report it.
-    with _warnings_shown(out), options.connect(given, wait=False, create_chroot=False) as client:
+    with (
+        _warnings_shown(out),
+        options.connect(given, wait=False, create_chroot=False, writes=False) as client,
+    ):
         scanner = Scanner(client, given.path, given.max_objects, given.timeout)
         try:
             server = Server(address, given.port, scanner, out)

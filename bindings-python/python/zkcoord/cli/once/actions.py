@@ -36,7 +36,7 @@ def administer(given: argparse.Namespace, out: Console) -> int:
     if given.command is not None:
         given.parser.error(f"--{given.action} runs no command")
     timeout = given.timeout or _ANSWER_TIMEOUT
-    with options.session(given, out) as client:
+    with options.session(given, out, writes=given.action != "status") as client:
         check_kind(given, client, timeout)
         if given.action == "forget":
             _forget(given, client, out, timeout)

@@ -99,7 +99,11 @@ impl Member {
         // The heartbeats of a real fleet are not in step.
         sleep(fastrand::u64(..2500)).await;
         let builder = Client::builder(hosts).identity("host");
-        let builder = if is_secured { builder.sasl(Sasl::digest("user", "password")) } else { builder };
+        let builder = if is_secured {
+            builder.sasl(Sasl::digest("user", "password")).acl(zkcoord::Acl::Open)
+        } else {
+            builder
+        };
         let client = builder.connect().await.expect("there is no fault yet");
         Member { kind, client, guard: None }.recover().await
     }
