@@ -24,6 +24,9 @@ static zkcoord_multi_mutex *new_multi(zkcoord_client *client, const char *const 
     return multi;
 }
 
+/* Makes an acquire a try, which the statistics do not count. */
+static zkcoord_acquire_options *only_if_free;
+
 static bool is_free(zkcoord_mutex *mutex) {
     zkcoord_guard *guard = NULL;
     CHECK(zkcoord_mutex_acquire(mutex, 0, &guard, NULL) <= ZKCOORD_STATUS_TIMEOUT);
@@ -115,7 +118,7 @@ static void a_multi_mutex_acquires_all_or_none(void) {
     CHECK(zkcoord_guard_token_at(both, 2) == 0 && zkcoord_guard_node_at(both, 2) == NULL);
     CHECK(!is_free(first) && !is_free(second));
     none = both;
-    EXPECT(TIMEOUT, zkcoord_multi_mutex_acquire(theirs, 0, &none, &err));
+    EXPECT(TIMEOUT, zkcoord_multi_mutex_acquire_with_options(theirs, TIMEOUT_MS, only_if_free, &none, &err));
     CHECK(none == NULL);
     OK(zkcoord_guard_release(both, TIMEOUT_MS, &err));
     zkcoord_guard_free(both);
@@ -194,7 +197,7 @@ static void permits_are_counted(void) {
     zkcoord_semaphore *mine = new_semaphore(one, "/permits", 3), *theirs = new_semaphore(two, "/permits", 3);
     zkcoord_guard *two_of_them = NULL, *last = NULL, *none = NULL;
     OK(zkcoord_semaphore_acquire(mine, 2, TIMEOUT_MS, &two_of_them, &err));
-    EXPECT(TIMEOUT, zkcoord_semaphore_acquire(theirs, 2, 0, &none, &err));
+    EXPECT(TIMEOUT, zkcoord_semaphore_acquire_with_options(theirs, 2, TIMEOUT_MS, only_if_free, &none, &err));
     CHECK(none == NULL);
     EXPECT(TIMEOUT, zkcoord_semaphore_acquire(theirs, 2, 500, &none, &err));
     CHECK(none == NULL && message_has("2 of 3 permits of /permits"));
@@ -222,6 +225,8 @@ static void permits_are_counted(void) {
 
 int main(void) {
     set_up("locks");
+    only_if_free = zkcoord_acquire_options_new();
+    OK(zkcoord_acquire_options_set_only_if_free(only_if_free, true, &err));
     one = new_client();
     two = new_client();
     RUN(a_message_to_a_stderr_without_a_reader_raises_no_sigpipe);
@@ -234,5 +239,6 @@ int main(void) {
     RUN(permits_are_counted);
     zkcoord_client_free(two);
     zkcoord_client_free(one);
+    zkcoord_acquire_options_free(only_if_free);
     return finish();
 }
