@@ -342,8 +342,6 @@ export declare class RateLimiter {
   check(permits: number, timeout?: number | undefined | null): Pending<DecisionValues>
   /** Core's `RateLimiter::peek`. */
   peek(permits: number, timeout?: number | undefined | null): Pending<DecisionValues>
-  /** Core's `RateLimiter::refund`. */
-  refund(permits: number, timeout?: number | undefined | null): Pending<void>
   /** Core's `RateLimiter::update`. */
   update(permits?: number | undefined | null, per?: number | undefined | null, burst?: number | undefined | null, timeout?: number | undefined | null): Pending<void>
   /** Core's `RateLimiter::reset`. */

@@ -23,12 +23,16 @@ def query(name: str) -> str | None:
 def mail_of(client: zkcoord.Client, name: str, caller: str) -> str | None:
     """Looks up a mail address. The permit is taken first, so that concurrent lookups cannot exceed the budget."""
     budget = client.rate_limiter(zkcoord.key_path("/examples/miss-budgets", caller), permits=20, per=60)
-    if not budget.try_acquire(timeout=10):
-        raise TooManyMisses(caller)
+    try:
+        permit = budget.reserve(1, timeout=0)
+    except zkcoord.AcquireTimeout as error:
+        if error.unreachable:
+            raise
+        raise TooManyMisses(caller) from error
     mail = client.miss_guard("/examples/absent-mails").load(name, query, timeout=10)
     if mail is not None:
-        with suppress(zkcoord.ZkcoordError):  # a failed refund costs only one permit
-            budget.refund(timeout=1)  # a hit is free
+        with suppress(zkcoord.ZkcoordError):  # a failure costs only one permit
+            permit.settle(0)  # a hit is free
     return mail
 
 

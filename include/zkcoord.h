@@ -4912,7 +4912,7 @@ ZKCOORD_API bool zkcoord_decision_allowed(const zkcoord_decision *decision);
 ZKCOORD_API bool zkcoord_decision_degraded(const zkcoord_decision *decision);
 
 /**
- * Returns the permits of each period of the limit in force, which may be that of a newer client.
+ * Returns the permits of each period of the limit in force, which may be another client's.
  */
 ZKCOORD_API int64_t zkcoord_decision_limit(const zkcoord_decision *decision);
 
@@ -5019,9 +5019,10 @@ ZKCOORD_API void zkcoord_permit_reservation_free(zkcoord_permit_reservation *res
  * After an idle time up to `permits` permits are granted at once, and the next one `per_ms` later. From then on they are granted
  * evenly while callers wait, each `per_ms / permits` after the one before.
  *
- * The limit is stored in the node. If clients give different ones, that of the client that connected last applies to all,
- * and the others log a warning; zkcoord_decision_limit() tells the limit in force. zkcoord_rate_limiter_update() changes
- * it for running clients. A client's limit lapses when no client has asked for permits with it for 20 seconds.
+ * No call is granted beyond the numbers of its own limiter, unless zkcoord_rate_limiter_update() has set a limit for all
+ * clients. If clients give different numbers, the strictest apply to all, and zkcoord_decision_limit() tells them. A
+ * client's numbers lapse when no client has asked for permits with them for 20 seconds. A client that keeps alternating
+ * between two periods on one path fails with ZKCOORD_STATUS_INVALID_ARGUMENT.
  */
 typedef struct zkcoord_rate_limiter zkcoord_rate_limiter;
 
@@ -5042,7 +5043,8 @@ zkcoord_status zkcoord_rate_limiter_new(const zkcoord_client *client,
 
 /**
  * Creates a rate limiter as zkcoord_rate_limiter_new() does, with options, which it borrows for the call; NULL
- * means the defaults.
+ * means the defaults. If they prefer the stored limit, `permits` and `per_ms` may both be 0. Calls for permits then fail
+ * with ZKCOORD_STATUS_INVALID_ARGUMENT while no limit is stored.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT also if the burst is out of range.
  */
@@ -5164,36 +5166,9 @@ zkcoord_status zkcoord_rate_limiter_peek_async(const zkcoord_rate_limiter *limit
                                                zkcoord_error **err);
 
 /**
- * Returns `permits` permits that were acquired through this client and are not needed, so that others can use them at
- * once. The latest are returned, so a late refund frees newer permits that are in use. To correct an estimate, use
- * zkcoord_rate_limiter_reserve().
- *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is not positive, with ZKCOORD_STATUS_TIMEOUT if nothing was sent
- * in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and not answered: the permits may be returned.
- */
-ZKCOORD_API
-zkcoord_status zkcoord_rate_limiter_refund(const zkcoord_rate_limiter *limiter,
-                                           int64_t permits,
-                                           int64_t timeout_ms,
-                                           zkcoord_error **err);
-
-/**
- * The asynchronous form of zkcoord_rate_limiter_refund().
- */
-ZKCOORD_API
-zkcoord_status zkcoord_rate_limiter_refund_async(const zkcoord_rate_limiter *limiter,
-                                                 int64_t permits,
-                                                 int64_t timeout_ms,
-                                                 zkcoord_done_fn done,
-                                                 void *user_data,
-                                                 zkcoord_destroy_fn destroy,
-                                                 zkcoord_op **op,
-                                                 zkcoord_error **err);
-
-/**
  * Changes the limit for all clients while they run. 0 leaves `permits`, `per_ms` or `burst` as it is; the default
  * burst stays as large as the permits. The limit then holds until the next update, whatever the programs give. An update
- * with three zeros ends that: the limit of the newest program applies again.
+ * with three zeros ends that: the programs' own numbers apply again.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if a value is out of range, with ZKCOORD_STATUS_TIMEOUT if nothing was sent in
  * time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and not answered: the limit may be changed.

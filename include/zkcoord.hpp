@@ -332,7 +332,7 @@ public:
     /**
      * Returns a rate limiter of `permits` permits, from 1 to 1000000, in each period of `per`, from 1 ms to 31 days. `burst`
      * is the number of permits that may be used at once; by default as many as in a period. If clients give different limits,
-     * that of the client that connected last applies to all. `on_unreachable` is what happens when no server answers.
+     * the strictest applies to all. `on_unreachable` is what happens when no server answers.
      */
     [[nodiscard]] RateLimiter rate_limiter(const std::string &path, std::int64_t permits,
                                            std::chrono::milliseconds per = std::chrono::seconds(1),
@@ -344,12 +344,12 @@ public:
         return result<RateLimiter>(zkcoord_rate_limiter_new_with_options, text, permits, per, options.capi());
     }
 
-    /** Returns a rate limiter that uses the stored limit, or 100 permits per second while there is none. */
+    /** Returns a rate limiter that uses the stored limit. Its calls for permits throw while there is none. */
     [[nodiscard]] RateLimiter rate_limiter(const std::string &path, OnUnreachable on_unreachable = OnUnreachable::raise,
                                            const std::string &name = {}) const {
         const detail::RateLimiterOptions options({}, on_unreachable, name, true);
         const auto *text = detail::text("path", path);
-        return result<RateLimiter>(zkcoord_rate_limiter_new_with_options, text, 100, 1000, options.capi());
+        return result<RateLimiter>(zkcoord_rate_limiter_new_with_options, text, 0, 0, options.capi());
     }
 
     /**

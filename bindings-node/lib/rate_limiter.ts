@@ -9,8 +9,9 @@ import { WaitStats } from './stats.js'
 import { bindToThread } from './thread.js'
 
 /**
- * Options of {@link Client.rateLimiter}. The limit is stored in the node. If clients give different ones, that of the client
- * that connected last applies to all. A limit lapses when no client has asked for permits with it for 20 seconds.
+ * Options of {@link Client.rateLimiter}. No call is granted beyond these numbers, unless {@link RateLimiter.update} has set a
+ * limit for all. If clients give different numbers, the strictest apply to all, until no client has asked for permits with them
+ * for 20 seconds. A client that keeps alternating between two periods on one path is refused.
  */
 export interface RateLimiterOptions {
   /**
@@ -37,7 +38,7 @@ export interface RateLimiterOptions {
   name?: string | undefined
 }
 
-/** Options of {@link Client.rateLimiter} without numbers: it uses the stored limit, or 100 per second while there is none. */
+/** Options of {@link Client.rateLimiter} without numbers: it uses the stored limit, and takes no permits while there is none. */
 export type StoredLimitOptions = Pick<RateLimiterOptions, 'onUnreachable' | 'name'> &
   Partial<Record<'permits' | 'per' | 'burst', never>>
 
@@ -48,7 +49,7 @@ export type StoredLimitOptions = Pick<RateLimiterOptions, 'onUnreachable' | 'nam
 export interface Decision {
   /** `true` if the permits were granted, or for a peek: would have been. */
   readonly allowed: boolean
-  /** The permits of each interval of the limit in force, which may be that of a newer client. */
+  /** The permits of each interval of the limit in force, which may be another client's. */
   readonly limit: number
   /** The number of permits that are still free. */
   readonly remaining: number
@@ -195,21 +196,8 @@ export class RateLimiter {
   }
 
   /**
-   * Returns permits that were used through this client and are not needed. Others can use them at once. The client's latest
-   * permits are returned, so a late refund frees newer ones that are in use. To correct an estimate, use
-   * {@link RateLimiter.reserve}.
-   *
-   * @param permits - how many; default 1
-   * @param options - `timeout` in milliseconds, and `signal`
-   */
-  async refund(permits = 1, options?: CallOptions): Promise<void> {
-    const count = check.uint32('permits', permits)
-    await call(callOptions(options), (timeout) => this.#native.refund(count, timeout))
-  }
-
-  /**
    * Changes the limit for all clients while they run. It then holds until the next update, whatever the programs give. An
-   * update without any value, `{}`, ends that: the limit of the newest program applies again.
+   * update without any value, `{}`, ends that: the programs' own numbers apply again.
    *
    * @param change - `permits`, `per` in milliseconds, and `burst`; also `timeout` and `signal`
    *

@@ -239,11 +239,8 @@ impl Client {
     ) -> Outcome<RateLimiter> {
         Outcome::attempt(|| {
             let choice = OnUnreachable::from_name(&on_unreachable)?;
-            let limiter = self
-                .0
-                .rate_limiter(path, 1, milliseconds(per))
-                .permits(permits.unwrap_or(100.0))
-                .prefer_stored(permits.is_none());
+            let limiter = self.0.rate_limiter(path, 1, milliseconds(per)).permits(permits.unwrap_or(100.0));
+            let limiter = if permits.is_some() { limiter } else { limiter.without_numbers() };
             let mut limiter =
                 name.into_iter().fold(limiter, zkcoord::RateLimiter::name).on_unreachable(choice);
             if let Some(burst) = burst {

@@ -58,12 +58,6 @@ impl RateLimiter {
         Pending::new(self.0.peek(u64::from(permits)), timeout, DecisionValues)
     }
 
-    /// Core's `RateLimiter::refund`.
-    #[napi(catch_unwind, ts_return_type = "Pending<void>")]
-    pub fn refund(&self, permits: u32, timeout: Option<f64>) -> Pending {
-        Pending::new(self.0.refund(u64::from(permits)), timeout, |()| ())
-    }
-
     /// Core's `RateLimiter::update`.
     #[napi(catch_unwind, ts_return_type = "Pending<void>")]
     pub fn update(

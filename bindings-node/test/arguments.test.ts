@@ -275,7 +275,6 @@ scenario('invalid timeouts and signals of calls are refused', async ({ client, c
       () => limiter.tryAcquire(options),
       () => limiter.check(options),
       () => limiter.peek(options),
-      () => limiter.refund(1, options),
       () => limiter.update(options),
       () => limiter.reset(options),
       () => limiter.reserve(1, options),

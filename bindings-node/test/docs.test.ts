@@ -177,7 +177,7 @@ scenario('the consumer puts a waiting message back before it exits', async ({ ho
 
 scenario('a budget stops a flood of new keys, and a saved key is found', async ({ hosts }) => {
   const code = `
-    import { connect, keyPath } from 'zkcoord'
+    import { AcquireTimeoutError, connect, keyPath } from 'zkcoord'
     const client = await connect(process.env.ZKCOORD_HOSTS)
     class TooManyMisses extends Error {}
     const database = new Map()

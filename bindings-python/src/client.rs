@@ -253,13 +253,14 @@ impl Client {
         permits: f64,
         per: f64,
         burst: Option<u64>,
-        prefer_stored: bool,
+        has_numbers: bool,
         on_unreachable: &str,
         name: Option<String>,
     ) -> PyResult<RateLimiter> {
         let choice = OnUnreachable::from_name(on_unreachable).or_raise(py)?;
         let core = self.core.rate_limiter(path, 1, seconds(per)).permits(permits).on_unreachable(choice);
-        let core = burst.map_or(core.clone(), |burst| core.burst(burst)).prefer_stored(prefer_stored);
+        let core = burst.map_or(core.clone(), |burst| core.burst(burst));
+        let core = if has_numbers { core } else { core.without_numbers() };
         Ok(RateLimiter { core: name.into_iter().fold(core, zkcoord::RateLimiter::name).checked(py)? })
     }
 

@@ -32,10 +32,6 @@ impl RateLimiter {
         Op::new(self.core.peek(permits), timeout, decision_tuple)
     }
 
-    fn refund(&self, permits: u64, timeout: Option<f64>) -> Op {
-        Op::new(self.core.refund(permits), timeout, none)
-    }
-
     fn update(&self, permits: Option<f64>, per: Option<f64>, burst: Option<u64>, timeout: Option<f64>) -> Op {
         Op::new(self.core.update(permits, per.map(seconds), burst), timeout, none)
     }

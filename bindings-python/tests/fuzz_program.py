@@ -102,7 +102,7 @@ async def functions(module: Any, hosts: str) -> list[tuple[str, Callable[..., An
         client.reentrant_mutex("/fuzz/reentrant"), client.multi_mutex(["/fuzz/a", "/fuzz/b"]),
         client.rw_lock("/fuzz/rw").read, client.rw_lock("/fuzz/rw").write, client.semaphore("/fuzz/s", 3),
         client.striped_counter("/fuzz/striped"), client.window_counter("/fuzz/window"),
-        client.rate_limiter("/fuzz/limit"), client.miss_guard("/fuzz/misses"),
+        client.rate_limiter("/fuzz/limit", permits=100), client.miss_guard("/fuzz/misses"),
         client.once("/fuzz/job"), client.election("/fuzz/leader"),
     ]  # fmt: skip
     found = [(f"{module.__name__}.connect", module.connect)]

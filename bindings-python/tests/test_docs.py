@@ -177,7 +177,7 @@ def test_a_writer_reads_its_update_through_a_miss_guard(client: Client) -> None:
 
     earlier = Background(lambda: names["users"].load("ada", slow_query))
     assert has_read.wait(TIMEOUT)
-    names["save_user"]("ada", "new")
+    database.values["ada"] = "new"
     writer = Background(lambda: names["users"].load("ada", database.query))
     writer.await_waiting(client)
     may_return.set()
@@ -196,7 +196,7 @@ def test_a_lookup_does_not_wait_for_a_database_that_hangs(sandbox: Sandbox, clie
 def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> None:
     # A call just before 03:00 would wait for that time, and a loaded machine can miss a short timeout.
     snippet = noted(snippet).replace("0 3 * * *", "* * * * * *")
-    snippet = re.sub(r"(\.(?:check|load|pause|refund|reserve)\(.*timeout=)\d\b", rf"\g<1>{TIMEOUT}", snippet)
+    snippet = re.sub(r"(\.(?:check|load|pause|reserve)\(.*timeout=)\d\b", rf"\g<1>{TIMEOUT}", snippet)
     if "job.pause()" in snippet:
         client.once("/jobs/report").run(lambda: None, TIMEOUT)
     code = compile(snippet, "documentation", "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)

@@ -43,7 +43,7 @@ def test_objects_of_the_parent_raise_forked_error_in_a_child(sandbox: Sandbox, c
     values, numbers = counter.watch(), client.counter("/ids").block(10)
     assert next(numbers) == 1
     striped, window = client.striped_counter("/striped"), client.window_counter("/window")
-    limiter = client.rate_limiter("/limit")
+    limiter = client.rate_limiter("/limit", permits=100)
     misses = client.miss_guard("/misses")
     reentrant = client.reentrant_mutex("/reentrant")
     with mutex.acquire() as guard:

@@ -4,7 +4,7 @@ import re
 
 import pytest
 from conftest import TIMEOUT, Proxied, Sandbox, eventually
-from zkcoord import Client
+from zkcoord import Client, InvalidArgument
 
 
 @pytest.mark.parametrize("call", ["check", "peek"])
@@ -28,7 +28,9 @@ def test_the_limit_of_a_removed_canary_lapses(sandbox: Sandbox, client: Client, 
 
 def test_a_handle_without_numbers_uses_the_stored_limit(sandbox: Sandbox, client: Client) -> None:
     script = sandbox.client()
-    assert script.rate_limiter("/sms").check(timeout=TIMEOUT).limit == 100
+    for call in ("acquire", "try_acquire", "check", "reserve"):
+        with pytest.raises(InvalidArgument, match="no stored limit"):
+            getattr(script.rate_limiter("/sms"), call)(1, timeout=TIMEOUT)
     assert client.rate_limiter("/sms", permits=20, per=86400).check(timeout=TIMEOUT).limit == 20
     for one in (script, client, sandbox.client()):
         decision = one.rate_limiter("/sms").check(timeout=TIMEOUT)
@@ -57,17 +59,14 @@ def test_degraded_decisions_are_visible(proxied: Proxied, caplog: pytest.LogCapt
     proxied.proxy.refuse(False)
 
 
-def test_two_limits_on_one_path_get_one_warning(client: Client, caplog: pytest.LogCaptureFixture) -> None:
-    def use(path: str, **limit: int) -> None:
-        client.rate_limiter(path, **limit).try_acquire(timeout=TIMEOUT)
-
-    use("/same", permits=5, per=60)
-    use("/same", permits=5, per=60, burst=5)
-    use("/same")
-    for path in ("/users/7", "/users/7", "/users/8"):
-        use(path, permits=3, per=60)
-        use(path, permits=100, per=1)
-    use("/other", permits=8, per=60)
-    use("/other", permits=9, per=60)
-    assert eventually(lambda: "node=/other" in caplog.text)
-    assert re.findall(r"use two paths.*node=([/\w]+)", caplog.text) == ["/users/7", "/other"]
+def test_an_update_gives_a_limit_to_a_handle_without_numbers(client: Client) -> None:
+    limiter = client.rate_limiter("/sms")
+    limiter.reset(timeout=TIMEOUT)
+    limiter.update(permits=2, timeout=TIMEOUT)
+    with pytest.raises(InvalidArgument, match="no stored limit"):
+        limiter.try_acquire(timeout=TIMEOUT)
+    limiter.update(per=3600, timeout=TIMEOUT)
+    assert [limiter.try_acquire(timeout=TIMEOUT) for _ in range(3)] == [True, True, False]
+    limiter.update(timeout=TIMEOUT)
+    with pytest.raises(InvalidArgument, match="no stored limit"):
+        limiter.try_acquire(timeout=TIMEOUT)

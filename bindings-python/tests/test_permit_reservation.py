@@ -28,7 +28,6 @@ def test_a_dropped_reservation_leaves_only_its_count(client: Client) -> None:
     dropped = weakref.ref(limiter.reserve(400))
     gc.collect()
     assert dropped() is None
-    limiter.refund(400)
     assert limiter.peek(timeout=TIMEOUT).remaining == 600
 
 

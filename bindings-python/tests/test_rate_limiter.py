@@ -41,8 +41,7 @@ def test_a_decision_tells_what_is_left_and_when_to_come_back(client: Client) -> 
     refused = limiter.check(2)
     assert not refused
     assert 3500 < refused.retry_after < 3700
-    limiter.refund()
-    assert limiter.try_acquire(2) is True
+    assert limiter.try_acquire() is True
     limiter.reset()
     assert limiter.try_acquire(3) is True
 

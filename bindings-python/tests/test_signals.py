@@ -59,14 +59,14 @@ def test_an_interrupted_wait_leaves_the_queue_while_the_program_continues(
 # Every blocking call, by class and method, of objects made before the server stops answering.
 PREPARED = """
 misses, striped = client.miss_guard("/misses"), client.striped_counter("/striped", flush_interval=3600)
-counter, window, limiter = client.counter("/n"), client.window_counter("/window"), client.rate_limiter("/limit")
+counter, window, limiter = client.counter("/n"), client.window_counter("/window"), client.rate_limiter("/limit", per=1)
 mutex, both, semaphore = client.mutex("/lock"), client.multi_mutex(["/a", "/b"]), client.semaphore("/s", 3)
 values, reentrant = counter.watch(), client.reentrant_mutex("/reentrant")
 job, election = client.once("/job"), client.election("/leader")
 leaders = election.watch()
 group = client.group("/group")
 lists = group.watch()
-refunds = client.rate_limiter("/refunds", per=3600)
+tokens = client.rate_limiter("/tokens", per=3600)
 value = client.value("/value")
 striped.add(1)
 """
@@ -121,7 +121,6 @@ CALLS = """{
     "RateLimiter.pause": lambda: limiter.pause(1),
     "RateLimiter.peek": limiter.peek,
     "RateLimiter.reserve": lambda: limiter.reserve(1),
-    "RateLimiter.refund": lambda: refunds.refund(1),
     "RateLimiter.reset": limiter.reset,
     "RateLimiter.try_acquire": limiter.try_acquire,
     "RateLimiter.update": lambda: limiter.update(permits=7),
@@ -157,8 +156,7 @@ guard, other = client.mutex("/held").acquire(), client.mutex("/other").acquire()
 turn = client.once("/turn").begin()
 {prepared}
 membership = group.join("own")
-refunds.acquire()
-reservation = refunds.reserve(1)
+reservation = tokens.reserve(1)
 calls = {calls}
 print("ready", flush=True)
 sys.stdin.readline()
@@ -184,8 +182,7 @@ async def iterate():
         print(value, flush=True)
 async def wait(call):
     await call()
-asyncio.run(wait(refunds.acquire))
-reservation = asyncio.run(refunds.reserve(1))
+reservation = asyncio.run(tokens.reserve(1))
 membership = asyncio.run(group.join("own"))
 calls = {calls}
 calls = {{"iterate": iterate, "Guard.wait_lost": other.wait_lost, **calls}}

@@ -58,7 +58,7 @@ public:
     /** Returns whether no server responded, so `on_unreachable` decided. The numbers are then only a guess. */
     bool degraded() const noexcept { return zkcoord_decision_degraded(capi()); }
 
-    /** Returns the permits of each period of the limit in force, which may be that of a newer client. */
+    /** Returns the permits of each period of the limit in force, which may be another client's. */
     std::int64_t limit() const noexcept { return zkcoord_decision_limit(capi()); }
 
     /** Returns the period of the limit in force. */
@@ -155,12 +155,9 @@ public:
         return result<Decision>(zkcoord_rate_limiter_peek, permits, timeout);
     }
 
-    /** Returns permits that were acquired through this client and are not needed, so that others can use them at once. */
-    void refund(std::int64_t permits = 1, Timeout timeout = {}) { call(zkcoord_rate_limiter_refund, permits, timeout); }
-
     /**
      * Changes the limit for all clients while they run. A value that is not given stays as it is. The limit then holds until the
-     * next update, whatever the programs give. An update without any value ends that: the limit of the newest program applies again.
+     * next update, whatever the programs give. An update without any value ends that: the programs' own numbers apply again.
      */
     void update(std::optional<std::int64_t> permits, std::optional<std::chrono::milliseconds> per = {},
                 std::optional<std::int64_t> burst = {}, Timeout timeout = {}) {
@@ -210,11 +207,6 @@ public:
     /** Starts peek(). */
     template <class Done> auto peek_async(std::int64_t permits, Timeout timeout, Done &&done) const {
         return start<Decision>(std::forward<Done>(done), zkcoord_rate_limiter_peek_async, permits, timeout);
-    }
-
-    /** Starts refund(). */
-    template <class Done> auto refund_async(std::int64_t permits, Timeout timeout, Done &&done) {
-        return start<void>(std::forward<Done>(done), zkcoord_rate_limiter_refund_async, permits, timeout);
     }
 
     /** Starts reset(). */

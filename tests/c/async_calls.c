@@ -291,7 +291,7 @@ static void calls_of_a_rate_limiter(void) {
     seen = (record){0};
     COMPLETES(TIMEOUT, zkcoord_rate_limiter_acquire_async(limiter, 1, 0, CALLBACK(on_done, seen)), seen);
     seen = (record){0};
-    COMPLETES(OK, zkcoord_rate_limiter_refund_async(limiter, 1, -1, CALLBACK(on_done, seen)), seen);
+    COMPLETES(OK, zkcoord_rate_limiter_update_async(limiter, 4, 0, 0, -1, CALLBACK(on_done, seen)), seen);
     seen = (record){0};
     COMPLETES(OK, zkcoord_rate_limiter_peek_async(limiter, 1, -1, CALLBACK(on_decision, seen)), seen);
     CHECK(zkcoord_decision_allowed(seen.object));
@@ -300,8 +300,6 @@ static void calls_of_a_rate_limiter(void) {
     COMPLETES(OK, zkcoord_rate_limiter_check_async(limiter, 1, -1, CALLBACK(on_decision, seen)), seen);
     CHECK(zkcoord_decision_allowed(seen.object) && zkcoord_decision_remaining(seen.object) == 0);
     zkcoord_decision_free(seen.object);
-    seen = (record){0};
-    COMPLETES(OK, zkcoord_rate_limiter_update_async(limiter, 4, 0, 0, -1, CALLBACK(on_done, seen)), seen);
     seen = (record){0};
     COMPLETES(OK, zkcoord_rate_limiter_reset_async(limiter, -1, CALLBACK(on_done, seen)), seen);
     seen = (record){0};

@@ -485,7 +485,6 @@ static void null_for_a_rate_limiter(void) {
     REFUSED("out", zkcoord_rate_limiter_check, limiter, 1, 1000, NULL);
     REFUSED("limiter", zkcoord_rate_limiter_peek, NULL, 1, 1000, &decision);
     REFUSED("out", zkcoord_rate_limiter_peek, limiter, 1, 1000, NULL);
-    REFUSED("limiter", zkcoord_rate_limiter_refund, NULL, 1, 1000);
     REFUSED("limiter", zkcoord_rate_limiter_reset, NULL, 1000);
     REFUSED("limiter", zkcoord_rate_limiter_pause, NULL, 1, 1000);
     zkcoord_permit_reservation *reservation = NULL;

@@ -121,7 +121,6 @@ static void null_for_limits(void) {
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_acquire_async, on_done, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_check_async, on_decision, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_peek_async, on_decision, 1, 1000);
-    OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_refund_async, on_done, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_pause_async, on_done, 1, 1000);
     OBJECT_AND_DONE("limiter", limiter, zkcoord_rate_limiter_reserve_async, on_reservation, 1, 1000);
     zkcoord_permit_reservation *reservation = NULL;

@@ -63,8 +63,7 @@ static void a_decision_tells_what_is_left_and_when_to_come_back(void) {
     CHECK(!zkcoord_decision_allowed(decision) && zkcoord_decision_remaining(decision) == 1);
     CHECK(zkcoord_decision_retry_after_ms(decision) > 3000000);
     zkcoord_decision_free(decision);
-    OK(zkcoord_rate_limiter_refund(limiter, 1, TIMEOUT_MS, &err));
-    CHECK(try_acquire(limiter, 2) && !try_acquire(limiter, 1));
+    CHECK(try_acquire(limiter, 1) && !try_acquire(limiter, 1));
     OK(zkcoord_rate_limiter_reset(limiter, TIMEOUT_MS, &err));
     CHECK(try_acquire(limiter, 3));
     zkcoord_rate_limiter_free(limiter);

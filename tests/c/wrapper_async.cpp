@@ -180,7 +180,6 @@ static void every_waiting_call_has_an_asynchronous_one() {
     auto limiter = client.rate_limiter("/limit", 2, 1h);
     limiter.acquire_async(1, {}, use_future).get();
     CHECK(limiter.try_acquire_async(1, use_future).get() && !limiter.try_acquire_async(1, use_future).get());
-    limiter.refund_async(1, {}, use_future).get();
     CHECK(limiter.peek_async(1, {}, use_future).get().allowed() &&
           limiter.check_async(1, {}, use_future).get().allowed());
     limiter.update_async(3, {}, {}, {}, use_future).get();

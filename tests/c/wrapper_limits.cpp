@@ -38,7 +38,7 @@ static void permits_are_for_all_clients_together() {
     CHECK(throws(Status::invalid_argument, [&] { smooth.acquire(3); }));
 }
 
-static void a_limiter_decides_refunds_and_changes() {
+static void a_limiter_decides_and_changes() {
     auto client = Client::connect(hosts);
     auto limiter = client.rate_limiter("/decisions", 3, 1h, {}, zkcoord::OnUnreachable::allow);
     CHECK(limiter.peek().remaining() == 3);
@@ -46,11 +46,10 @@ static void a_limiter_decides_refunds_and_changes() {
     CHECK(decision.allowed() && decision.remaining() == 0 && decision.retry_after() == 0ms);
     CHECK(decision.limit() == 3 && decision.per() == 1h && decision.reset_after() > 50min);
     auto other = Client::connect(hosts);
+    CHECK(throws(Status::invalid_argument, [&] { other.rate_limiter("/stored").acquire(); }));
     CHECK(!other.rate_limiter("/stored", 7, 1h).check().degraded());
     CHECK(other.rate_limiter("/stored").check().limit() == 7);
     CHECK(!limiter.check().allowed() && limiter.check().retry_after() > 50min);
-    limiter.refund();
-    CHECK(limiter.try_acquire() && !limiter.try_acquire());
     limiter.update(5);
     CHECK(limiter.try_acquire(2) && !limiter.try_acquire());
     CHECK(throws(Status::invalid_argument, [&] { limiter.update(0); }));
@@ -387,7 +386,7 @@ int main() {
     set_up("limits");
     RUN(keys_give_the_paths_of_the_shared_table);
     RUN(permits_are_for_all_clients_together);
-    RUN(a_limiter_decides_refunds_and_changes);
+    RUN(a_limiter_decides_and_changes);
     RUN(a_limiter_reserves_settles_and_pauses);
     RUN(missing_keys_are_not_loaded_again);
     RUN(a_loader_may_throw);

@@ -169,7 +169,7 @@ class Client:
         permits: float,
         per: float,
         burst: int | None,
-        prefer_stored: bool,
+        has_numbers: bool,
         on_unreachable: str,
         name: str | None,
     ) -> RateLimiter: ...
@@ -322,7 +322,6 @@ class RateLimiter:
     def peek(
         self, permits: int, timeout: float | None
     ) -> Op[tuple[bool, int, int, float, float, float, bool]]: ...
-    def refund(self, permits: int, timeout: float | None) -> Op[None]: ...
     def update(
         self, permits: float | None, per: float | None, burst: int | None, timeout: float | None
     ) -> Op[None]: ...

@@ -14,7 +14,7 @@ class Decision:
 
     Attributes:
         allowed: ``True`` if the permits were granted, or for a peek: would have been.
-        limit: The permits of each period of the limit in force, which may be that of a newer client.
+        limit: The permits of each period of the limit in force, which may be another client's.
         remaining: The number of permits that are still free.
         retry_after: The seconds after which the permits are free if nobody else takes them. 0 if the call was allowed.
         reset_after: The seconds after which all permits are free if nobody takes any.

@@ -20,14 +20,15 @@ class RateLimiter(RateLimiterOperations):
     A busy client reserves some permits in advance, so most calls make no request; the others take one round trip. Calls
     of one client are served in order of arrival, calls of several clients in the order of their writes.
 
-    If clients give different limits, that of the client that connected last applies to all, and the others log a
-    warning. :meth:`update` changes it for running clients.
+    If clients give different limits, the strictest applies to all, and the others log a warning. :meth:`update`
+    overrides it for running clients.
 
     The methods raise:
 
-    - :class:`~zkcoord.InvalidArgument`: more permits than can ever be used at once;
+    - :class:`~zkcoord.InvalidArgument`: more permits than can ever be used at once; neither numbers nor a stored
+      limit; or the client keeps alternating between two periods on the path;
     - :class:`~zkcoord.AcquireTimeout`: the permits, or the answer of the servers, did not come in time; none were used;
-    - :class:`~zkcoord.Indeterminate`: a refund, update, reset or pause was sent and not answered; it may apply;
+    - :class:`~zkcoord.Indeterminate`: an update, reset or pause was sent and not answered; it may apply;
     - :class:`~zkcoord.BadData`: the node does not hold a rate limiter; nothing is written;
     - :class:`~zkcoord.ConnectionLost`: there is no connection, and the call does not wait;
     - :class:`~zkcoord.NotAuthorized`, :class:`~zkcoord.QuotaExceeded`, :class:`~zkcoord.WouldDeadlock`,
@@ -98,14 +99,6 @@ class RateLimiter(RateLimiterOperations):
         """
         return self._peek(permits, timeout).wait()
 
-    def refund(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
-        """Returns permits that were used through this client and are not needed. Others can use them at once.
-
-        The client's latest permits are returned, so a late refund frees newer ones that are in use. To correct an
-        estimate, use :meth:`reserve`.
-        """
-        self._refund(permits, timeout).wait()
-
     def update(
         self,
         permits: float | None = None,
@@ -116,7 +109,7 @@ class RateLimiter(RateLimiterOperations):
         """Changes the limit for all clients while they run. ``None`` leaves a value as it is.
 
         The limit then holds for all clients until the next update, whatever their programs give. An update without any
-        value ends that: the limit of the newest program applies again. The limit of this object plays no part: if the
+        value ends that: the programs' own numbers apply again. The limit of this object plays no part: if the
         limiter is not in use, the next program that asks for permits supplies the other values.
 
         Args:

@@ -78,12 +78,10 @@ async def test_a_limiter_grants_its_permits(client: aio.Client) -> None:
         await limiter.acquire(timeout=0.1)
     assert limiter.stats().count == 1
     assert (await limiter.peek()).remaining == 0
-    await limiter.refund(2)
+    await limiter.update(permits=7)
     assert (await limiter.check()).remaining == 1
-    await limiter.update(permits=6)
-    assert (await limiter.peek()).remaining == 2
     await limiter.reset()
-    assert (await limiter.peek()).remaining == 6
+    assert (await limiter.peek()).remaining == 7
     assert repr(limiter) == "<zkcoord.aio.RateLimiter /limit permits=5 per=3600>"
 
 

@@ -27,26 +27,83 @@ fn newer_client(sandbox: &Sandbox) -> Client {
 }
 
 #[test]
-fn the_limit_of_the_newest_client_applies_to_all() {
+fn no_call_is_granted_beyond_the_numbers_of_its_own_handle() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let old = client.rate_limiter("/limit", 5, HOUR);
     assert!(take(&old, 3));
     let new = newer_client(&sandbox).rate_limiter("/limit", 10, HOUR);
     assert!(take(&new, 6) && !take(&new, 2), "the use before the change counts");
-    assert!(take(&old, 1) && !take(&old, 1));
-    assert_eq!([&old, &new].map(limit), [10; 2]);
-    // A rollback.
-    let back = newer_client(&sandbox).rate_limiter("/limit", 5, HOUR);
-    assert!(!take(&back, 1));
-    assert!(
-        eventually(TIMEOUT, || [&back, &new, &old].map(limit) == [5; 3]),
-        "clients learn of it within a second"
-    );
+    assert!(!take(&old, 1));
+    assert!(eventually(TIMEOUT, || limit(&new) == 5), "clients learn of it within a second");
     // The same client with another limit, and a handle that it made before.
     let changed = client.rate_limiter("/limit", 20, HOUR);
-    assert!(take(&changed, 10) && !take(&old, 1));
-    assert!(eventually(TIMEOUT, || [&changed, &old, &new].map(limit) == [20; 3]));
+    assert!(take(&changed, 10) && !take(&old, 1) && take(&changed, 1) && !take(&changed, 1));
+}
+
+#[test]
+fn a_waiter_keeps_its_limit_when_its_client_switches_to_a_looser_one() {
+    let client = Sandbox::new().client();
+    let [strict, loose] = [1, 10].map(|permits| client.rate_limiter("/limit", permits, HOUR));
+    assert!(take(&strict, 1));
+    let mut waiting = strict.acquire(1);
+    assert!(waiting.wait_for(Duration::from_millis(1)).is_none());
+    let mut behind = loose.acquire(1);
+    assert!(
+        behind.wait_for(Duration::from_millis(300)).is_none() && waiting.wait_for(Duration::ZERO).is_none()
+    );
+    drop(waiting);
+    behind.wait_for(TIMEOUT).unwrap().unwrap();
+}
+
+#[test]
+fn prefetched_permits_do_not_serve_a_stricter_handle() {
+    let client = Sandbox::new().client();
+    let [strict, loose] = [5, 1_000_000].map(|permits| client.rate_limiter("/limit", permits, 600 * SECOND));
+    assert!((0..200).all(|_| take(&loose, 1)));
+    assert!(!take(&strict, 1));
+}
+
+#[test]
+fn permits_that_a_shorter_period_has_dropped_count_again() {
+    let sandbox = Sandbox::new();
+    let service = sandbox.client().rate_limiter("/limit", 5, 60 * SECOND);
+    assert!(take(&service, 3));
+    // By then the permits have left the script's window, although each counts for over a second longer than it was used.
+    thread::sleep(2 * SECOND);
+    let script = newer_client(&sandbox).rate_limiter("/limit", 10, SECOND);
+    assert!(take(&script, 1));
+    assert_eq!([(); 2].map(|()| take(&service, 1)), [true, false]);
+}
+
+#[test]
+fn a_call_that_fits_its_own_limit_is_valid_beside_a_stricter_client() {
+    let sandbox = Sandbox::new();
+    let new = sandbox.client().rate_limiter("/limit", 100, HOUR);
+    assert!(take(&newer_client(&sandbox).rate_limiter("/limit", 5, HOUR), 1));
+    assert_eq!(new.check(1).timeout(TIMEOUT).wait().unwrap().limit, 5);
+    assert!(take(&new, 50));
+    assert_eq!(new.check(101).timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::InvalidArgument);
+}
+
+#[test]
+fn only_a_client_that_keeps_alternating_between_two_periods_is_refused() {
+    let client = Sandbox::new().client();
+    let call = |path, permits, per| {
+        client.rate_limiter(path, 1, per).permits(permits).try_acquire(1).timeout(TIMEOUT).wait()
+    };
+    let both = || call("/both", 5.0, HOUR).and_then(|_| call("/both", 10.0, SECOND));
+    let error = (0..10).find_map(|_| both().err()).unwrap();
+    assert_eq!(error.code(), ErrorCode::InvalidArgument);
+    assert!(error.message().contains("10 per 1s and 5 per 3600s"), "{error}");
+    call("/both", 5.0, HOUR).expect("the program has settled on one limit");
+    for round in 0..20 {
+        call("/permits", [0.5, 2.5][round % 2], HOUR).unwrap();
+        call("/period", 1.0, (round as u32 + 1) * SECOND).unwrap();
+        for _ in 0..2 {
+            call("/plans", 5.0, [HOUR, 24 * HOUR][round % 2]).unwrap();
+        }
+    }
 }
 
 #[test]
@@ -78,17 +135,16 @@ fn a_client_can_change_its_limit_and_change_it_back() {
 }
 
 #[test]
-fn refunds_and_changes_work_after_a_limiter_was_idle() {
+fn changes_work_after_a_limiter_was_idle() {
     let sandbox = Sandbox::new();
     let client =
         Client::builder(format!("{}{}", shared().hosts(), sandbox.root)).session_timeout(IDLING_SESSION);
     let client = client.connect().timeout(TIMEOUT).wait().unwrap();
     let limiter = |permits| client.rate_limiter("/limit", permits, HOUR);
-    assert!(take(&limiter(5), 1) && take(&limiter(100), 4));
+    assert!(take(&limiter(5), 1) && take(&limiter(100), 1));
     // The client drops its driver right after it has deleted its record. A later request is answered after that delete.
     sandbox.await_children("/limit", 0);
     client.counter("/later").add(1).timeout(TIMEOUT).wait().unwrap();
-    limiter(100).refund(3).timeout(TIMEOUT).wait().unwrap();
     let decision = limiter(5).check(1).timeout(TIMEOUT).wait().unwrap();
     assert_eq!((decision.allowed, decision.limit, decision.remaining), (true, 5, 2));
 }
@@ -179,7 +235,7 @@ fn a_limit_set_by_an_update_applies_to_every_client_until_the_next_update() {
     let decision = first.check(1).timeout(TIMEOUT).wait().unwrap();
     assert_eq!((decision.allowed, decision.limit, decision.per), (false, 8, HOUR));
     first.update(None, None, None).timeout(TIMEOUT).wait().unwrap();
-    assert_eq!(limit(&first), 2, "the limit of the newest program again");
+    assert_eq!(limit(&first), 2, "the programs' own numbers again");
 }
 
 #[test]

@@ -109,66 +109,16 @@ fn what_is_known_costs_no_request() {
 }
 
 #[test]
-fn refunded_permits_can_be_acquired_again_by_all() {
-    let sandbox = Sandbox::new();
-    let (limiter, other) =
-        (sandbox.client().rate_limiter("/limit", 5, HOUR), sandbox.client().rate_limiter("/limit", 5, HOUR));
-    assert!(check(&limiter, 3).allowed && check(&limiter, 2).allowed && !check(&limiter, 1).allowed);
-    limiter.refund(4).timeout(TIMEOUT).wait().unwrap();
-    assert_eq!(peek(&limiter, 1).remaining, 4);
-    assert!(check(&other, 3).allowed && check(&limiter, 1).allowed && !check(&limiter, 1).allowed);
-    // More than was acquired gives no more.
-    limiter.refund(100).timeout(TIMEOUT).wait().unwrap();
-    let remaining = peek(&limiter, 1).remaining;
-    assert_eq!(remaining, 2, "the other client's three are still used");
-    assert_eq!(limiter.refund(0).wait().unwrap_err().code(), ErrorCode::InvalidArgument);
-}
-
-#[test]
-fn permits_that_were_granted_without_a_server_are_not_refunded_there() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let client = sandbox.client_through(&proxy);
-    let limiter = client.rate_limiter("/limit", 5, HOUR).on_unreachable(OnUnreachable::Allow);
-    assert!(check(&limiter, 3).allowed);
-    proxy.refuse(true);
-    proxy.cut();
-    assert!(eventually(TIMEOUT, || client.state().unwrap() != State::Connected));
-    assert!(check(&limiter, 1).allowed && limiter.try_acquire(2).wait().unwrap());
-    limiter.acquire(1).timeout(Duration::ZERO).wait().unwrap();
-    limiter.refund(1).timeout(Duration::ZERO).wait().unwrap();
-    let error = limiter.refund(4).timeout(Duration::ZERO).wait().unwrap_err();
-    assert_eq!(error.code(), ErrorCode::ConnectionLost, "the fourth one was taken from the server");
-    proxy.refuse(false);
-    for (refunded, remaining) in [(3, 2), (2, 4), (5, 5)] {
-        limiter.refund(refunded).timeout(TIMEOUT).wait().unwrap();
-        assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Connected));
-        assert_eq!(peek(&limiter, 1).remaining, remaining);
-    }
-}
-
-#[test]
-fn a_refund_serves_a_waiter() {
-    let sandbox = Sandbox::new();
-    let limiter = sandbox.client().rate_limiter("/limit", 2, HOUR);
-    assert!(check(&limiter, 2).allowed);
-    let mut waiting = limiter.acquire(1);
-    assert!(waiting.wait_for(Duration::from_millis(100)).is_none());
-    limiter.refund(1).timeout(TIMEOUT).wait().unwrap();
-    waiting.wait_for(TIMEOUT).unwrap().unwrap();
-}
-
-#[test]
-fn one_refund_serves_several_callers_while_permits_are_spread() {
+fn one_settlement_serves_several_callers_while_permits_are_spread() {
     let sandbox = Sandbox::new();
     let limiter = sandbox.client().rate_limiter("/limit", 10, HOUR);
-    assert!(check(&limiter, 10).allowed);
+    let [small, large] = [1, 9].map(|permits| limiter.reserve(permits).timeout(TIMEOUT).wait().unwrap());
     let mut waiting = limiter.acquire(1);
     assert!(waiting.wait_for(Duration::from_millis(100)).is_none());
-    limiter.refund(1).timeout(TIMEOUT).wait().unwrap();
+    small.settle(0).timeout(TIMEOUT).wait().unwrap();
     waiting.wait_for(TIMEOUT).unwrap().unwrap();
 
-    limiter.refund(5).timeout(TIMEOUT).wait().unwrap();
+    large.settle(4).timeout(TIMEOUT).wait().unwrap();
     assert_eq!((0..10).filter(|_| check(&limiter, 1).allowed).count(), 5);
 }
 
@@ -181,9 +131,9 @@ fn a_change_that_was_sent_and_not_answered_is_indeterminate() {
     assert!(check(&limiter, 5).allowed);
 
     proxy.hold_replies(true);
-    assert_eq!(limiter.refund(2).timeout(DEADLINE).wait().unwrap_err().code(), ErrorCode::Indeterminate);
+    assert_eq!(limiter.reset().timeout(DEADLINE).wait().unwrap_err().code(), ErrorCode::Indeterminate);
     proxy.hold_replies(false);
-    assert!(eventually(TIMEOUT, || peek(&limiter, 1).remaining == 2));
+    assert!(eventually(TIMEOUT, || peek(&limiter, 1).remaining == 5));
     proxy.hold_replies(true);
     let error = limiter.update(Some(6.0), None, None).timeout(DEADLINE).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Indeterminate, "{error}");
@@ -204,14 +154,14 @@ fn a_change_that_was_not_sent_is_withdrawn_and_can_be_tried_again() {
     for (timeout, code) in
         [(Duration::from_millis(50), ErrorCode::Timeout), (Duration::ZERO, ErrorCode::ConnectionLost)]
     {
-        assert_eq!(limiter.refund(2).timeout(timeout).wait().unwrap_err().code(), code);
+        assert_eq!(limiter.reset().timeout(timeout).wait().unwrap_err().code(), code);
         assert_eq!(limiter.update(Some(9.0), None, None).timeout(timeout).wait().unwrap_err().code(), code);
     }
     proxy.refuse(false);
-    limiter.refund(2).timeout(TIMEOUT).wait().unwrap();
+    limiter.reset().timeout(TIMEOUT).wait().unwrap();
     let other = sandbox.client().rate_limiter("/limit", 5, HOUR);
     let decision = peek(&other, 1);
-    assert_eq!((decision.remaining, decision.limit), (2, 5), "{decision:?}");
+    assert_eq!((decision.remaining, decision.limit), (5, 5), "{decision:?}");
 }
 
 #[test]

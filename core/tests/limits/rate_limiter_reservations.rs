@@ -86,17 +86,6 @@ fn a_late_settlement_frees_no_newer_permits() {
 }
 
 #[test]
-fn a_refund_takes_no_permits_of_a_reservation() {
-    let sandbox = Sandbox::new();
-    let limiter = hourly(&sandbox.client());
-    limiter.acquire(10).timeout(TIMEOUT).wait().unwrap();
-    let reservation = reserve(&limiter, 400);
-    limiter.refund(1000).timeout(TIMEOUT).wait().unwrap();
-    assert_eq!(remaining(&sandbox), 600);
-    assert_eq!((settle(&reservation, 0), remaining(&sandbox)), (Ok(()), 1000));
-}
-
-#[test]
 fn a_settlement_serves_a_waiter() {
     let sandbox = Sandbox::new();
     let limiter = hourly(&sandbox.client());

@@ -39,7 +39,7 @@ pub extern "C" fn zkcoord_decision_degraded(decision: Option<&zkcoord_decision>)
     decision.is_some_and(|decision| decision.0.degraded)
 }
 
-/// Returns the permits of each period of the limit in force, which may be that of a newer client.
+/// Returns the permits of each period of the limit in force, which may be another client's.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_decision_limit(decision: Option<&zkcoord_decision>) -> i64 {
     decision.map_or(0, |decision| decision.0.limit.into_c())

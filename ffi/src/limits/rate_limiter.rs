@@ -1,6 +1,7 @@
 //! The rate limiter.
 
 use std::ffi::c_char;
+use std::time::Duration;
 
 use zkcoord_core::RateLimiter;
 
@@ -28,9 +29,10 @@ use crate::time::{duration, timed};
 /// After an idle time up to `permits` permits are granted at once, and the next one `per_ms` later. From then on they are granted
 /// evenly while callers wait, each `per_ms / permits` after the one before.
 ///
-/// The limit is stored in the node. If clients give different ones, that of the client that connected last applies to all,
-/// and the others log a warning; zkcoord_decision_limit() tells the limit in force. zkcoord_rate_limiter_update() changes
-/// it for running clients. A client's limit lapses when no client has asked for permits with it for 20 seconds.
+/// No call is granted beyond the numbers of its own limiter, unless zkcoord_rate_limiter_update() has set a limit for all
+/// clients. If clients give different numbers, the strictest apply to all, and zkcoord_decision_limit() tells them. A
+/// client's numbers lapse when no client has asked for permits with them for 20 seconds. A client that keeps alternating
+/// between two periods on one path fails with ZKCOORD_STATUS_INVALID_ARGUMENT.
 pub struct zkcoord_rate_limiter(RateLimiter);
 
 exported! {
@@ -47,15 +49,19 @@ exported! {
     ) -> *mut zkcoord_rate_limiter;
 
     /// Creates a rate limiter as zkcoord_rate_limiter_new() does, with options, which it borrows for the call; NULL
-    /// means the defaults.
+    /// means the defaults. If they prefer the stored limit, `permits` and `per_ms` may both be 0. Calls for permits then fail
+    /// with ZKCOORD_STATUS_INVALID_ARGUMENT while no limit is stored.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT also if the burst is out of range.
     fn zkcoord_rate_limiter_new_with_options(options: Option<&zkcoord_rate_limiter_options>) {
         let client = given("client", client)?;
         // SAFETY: borrowed for the call.
         let path = unsafe { text("path", path) }?;
-        let limiter = client.0.rate_limiter(path, number("rate_limiter.permits", permits)?, duration("per", per_ms)?);
-        let limiter = zkcoord_rate_limiter_options::apply(options, limiter);
+        let with = |permits, per| zkcoord_rate_limiter_options::apply(options, client.0.rate_limiter(path, permits, per));
+        let limiter = match (permits, per_ms) == (0, 0) && options.is_some_and(|options| options.prefers_stored) {
+            true => with(100, Duration::from_secs(1)).without_numbers(),
+            false => with(number("rate_limiter.permits", permits)?, duration("per", per_ms)?),
+        };
         limiter.path()?;
         handle(zkcoord_rate_limiter(limiter))
     }
@@ -115,22 +121,9 @@ exported! {
 }
 
 exported! {
-    /// Returns `permits` permits that were acquired through this client and are not needed, so that others can use them at
-    /// once. The latest are returned, so a late refund frees newer permits that are in use. To correct an estimate, use
-    /// zkcoord_rate_limiter_reserve().
-    ///
-    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is not positive, with ZKCOORD_STATUS_TIMEOUT if nothing was sent
-    /// in time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and not answered: the permits may be returned.
-    fn zkcoord_rate_limiter_refund(limiter: Option<&zkcoord_rate_limiter>, permits: i64, timeout_ms: i64) {
-        timed(given("limiter", limiter)?.0.refund(number("permits", permits)?), timeout_ms)
-    }
-    async fn zkcoord_rate_limiter_refund_async(done: zkcoord_done_fn);
-}
-
-exported! {
     /// Changes the limit for all clients while they run. 0 leaves `permits`, `per_ms` or `burst` as it is; the default
     /// burst stays as large as the permits. The limit then holds until the next update, whatever the programs give. An update
-    /// with three zeros ends that: the limit of the newest program applies again.
+    /// with three zeros ends that: the programs' own numbers apply again.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if a value is out of range, with ZKCOORD_STATUS_TIMEOUT if nothing was sent in
     /// time, and with ZKCOORD_STATUS_INDETERMINATE if it was sent and not answered: the limit may be changed.

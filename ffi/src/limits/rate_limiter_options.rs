@@ -14,7 +14,7 @@ use crate::text::text;
 #[derive(Clone, Default)]
 pub struct zkcoord_rate_limiter_options {
     burst: Option<u64>,
-    prefers_stored: bool,
+    pub(super) prefers_stored: bool,
     on_unreachable: OnUnreachable,
     name: Option<String>,
 }

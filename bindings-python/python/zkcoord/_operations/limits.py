@@ -36,10 +36,9 @@ class LimitFactory(Generic[_RateLimiter, _MissGuard]):
     ) -> _RateLimiter:
         """Returns a rate limiter at ``path``, which limits all clients together. Makes no request.
 
-        The limit is stored in the node. If clients give different ones, that of the client that connected last applies
-        to all: so a new version of a program brings its limit with it. A limit lapses when no client has asked for
-        permits with it for 20 seconds. Without ``permits``, ``per`` and ``burst``, the stored limit applies, and the
-        defaults only while there is none.
+        No call is granted beyond these numbers, unless ``update`` has set a limit for all. If clients give different
+        numbers, the strictest apply to all, until no client has asked for permits with them for 20 seconds. Without
+        ``permits``, ``per`` and ``burst``, the stored limit applies, and calls for permits raise while there is none.
 
         Args:
             path: The node of the limiter, below the chroot; created by the first acquisition.
@@ -64,18 +63,18 @@ class LimitFactory(Generic[_RateLimiter, _MissGuard]):
             limiter.acquire(timeout=5)
             call_api()
         """
-        prefer_stored = is_omitted(permits) and is_omitted(per) and burst is None
+        has_numbers = not (is_omitted(permits) and is_omitted(per) and burst is None)
         native = self._native.rate_limiter(
             path=_arguments.text("path", path),
             permits=_arguments.number("rate_limiter.permits", permits),
             per=_arguments.seconds("per", per),
             burst=_arguments.optional(_arguments.count, "burst", burst),
-            prefer_stored=prefer_stored,
+            has_numbers=has_numbers,
             on_unreachable=_arguments.text("on_unreachable", on_unreachable),
             name=_arguments.optional(_arguments.text, "name", name),
         )
         return self._rate_limiter_class(
-            native, self, path if prefer_stored else f"{path} permits={permits} per={per}"
+            native, self, f"{path} permits={permits} per={per}" if has_numbers else path
         )
 
     def miss_guard(
@@ -100,8 +99,8 @@ class LimitFactory(Generic[_RateLimiter, _MissGuard]):
             threshold: How many misses within the window make a key absent, from 1 to 1000.
             window: The seconds within which misses count together, from 0.001 to 86400.
             hold: For how many seconds the key is then reported absent, from 0.001 to 86400.
-            share: ``True`` returns a value that one caller has found to all callers of this client that wait for the
-                key. They get the same object. ``False`` lets each look the key up itself, one after another.
+            share: ``True`` returns a value that one caller has found to all callers of this client that asked before
+                its load began. They get the same object. ``False`` lets each look the key up itself.
             load_timeout: After how many seconds other callers may look a key up that is still being looked up, from
                 0.001 to 86400. The slow lookup goes on, and its caller gets the value.
             on_unreachable: The outcome when no server answers. ``"raise"``: the call waits for a connection, and raises
@@ -147,9 +146,6 @@ class RateLimiterOperations(RecipeWithStats[_zkcoord.RateLimiter]):
     def _peek(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[Decision]:
         seen = self._native.peek(_arguments.count("permits", permits), _arguments.timeout(timeout))
         return seen.then(decision_of)
-
-    def _refund(self, permits: int, timeout: float | timedelta | None) -> _zkcoord.Op[None]:
-        return self._native.refund(_arguments.count("permits", permits), _arguments.timeout(timeout))
 
     def _update(
         self,

@@ -42,10 +42,6 @@ class RateLimiter(RateLimiterOperations):
         """Returns what :meth:`check` would, and uses nothing."""
         return await result_of(self._peek(permits, timeout))
 
-    async def refund(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
-        """Returns permits that are not needed. As :meth:`zkcoord.RateLimiter.refund`."""
-        await result_of(self._refund(permits, timeout))
-
     async def update(
         self,
         permits: float | None = None,

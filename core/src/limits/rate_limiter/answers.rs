@@ -7,8 +7,8 @@ use futures_util::FutureExt;
 use tokio::sync::oneshot;
 
 use super::decision::Decision;
-use super::local::{Caller, Driver, timed_out};
-use super::shared::{Limit, WaitLimit};
+use super::local::{Call, Caller, Driver, timed_out};
+use super::shared::WaitLimit;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::on_unreachable::{OnUnreachable, then, unreachable};
@@ -21,23 +21,22 @@ const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(1);
 pub(super) fn peek(
     driver: Arc<Driver>,
     context: &Arc<Context>,
-    permits: u64,
+    call: Call,
     deadline: Deadline,
     choice: OnUnreachable,
-    limit: Limit,
 ) -> Result<Answer<Decision>> {
     context.check_open()?;
-    if let Some(decision) = driver.peek(context, permits)? {
+    if let Some(decision) = driver.peek(context, call.permits)? {
         return Ok(answered(Ok(decision)));
     }
     choice.check_reachable(context)?;
-    let seen = bound_single_try(context.clone(), deadline, choice, driver.read(context, limit)?);
+    let seen = bound_single_try(context.clone(), deadline, choice, driver.read(context, call.limit)?);
     let given = context.clone();
     Ok(then(context, seen, move |seen| match seen {
         // Report `CONNECTION_LOST` instead of `INDETERMINATE`. A peek acquires no permits and writes only to renew this client's
         // offered limit, so the caller need not care whether the write was applied.
         Err(error) if error.code() == ErrorCode::Indeterminate => given.check_open().and(Err(no_server())),
-        seen => Ok(driver.peek_at(&given, permits, seen?)),
+        seen => Ok(driver.peek_at(&given, call.permits, seen?)),
     }))
 }
 
@@ -45,13 +44,13 @@ pub(super) fn peek(
 pub(super) fn try_acquire<T: Send + 'static>(
     driver: &Arc<Driver>,
     context: Arc<Context>,
-    permits: u64,
+    call: Call,
     deadline: Deadline,
     choice: OnUnreachable,
     caller: impl FnOnce(oneshot::Sender<Result<T>>) -> Caller,
 ) -> Result<Answer<T>> {
     let (answer, verdict) = oneshot::channel();
-    let waits = driver.enter(&context, permits, WaitLimit::None, choice, caller(answer))?;
+    let waits = driver.enter(&context, call, WaitLimit::None, choice, caller(answer))?;
     Ok(if waits { bound_single_try(context, deadline, choice, verdict.into()) } else { verdict.into() })
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::RateLimiter;
-use super::shared::{Command, LimitChange};
+use super::shared::{Command, LimitChange, Role};
 use crate::error::Result;
 use crate::op::{Op, answered, spawned};
 use crate::ranges;
@@ -13,7 +13,7 @@ impl RateLimiter {
     /// value as it is, and the default burst stays as large as `permits`. `permits` may have a fraction.
     ///
     /// The limit then holds for all clients until the next update, whatever their programs give and whenever they connect. So its node
-    /// stays when nobody uses the limiter. An update without any value ends that: the limit of the newest program applies again.
+    /// stays when nobody uses the limiter. An update without any value ends that: the programs' own numbers apply again.
     /// The limit of this handle plays no part. If the limiter is not in use, the next program that asks for permits supplies the other
     /// values.
     ///
@@ -86,15 +86,18 @@ impl RateLimiter {
         if duration.is_zero() {
             return self.start(1, |_, context, _, _| context.check_open().map(|()| answered(Ok(()))));
         }
-        let pause = Command::Pause { duration, has_limit: !self.prefers_stored };
+        let pause = Command::Pause { duration, has_limit: self.role == Role::Own };
         self.execute(ranges::PAUSE.check(duration).map(|()| pause))
     }
 
     fn execute(&self, command: Result<Command>) -> Op<()> {
-        self.start(1, move |driver, context, deadline, limit| {
+        self.start(1, move |driver, context, deadline, call| {
             context.check_open()?;
             let (runtime, command) = (context.runtime().clone(), command?);
-            Ok(spawned(&runtime, async move { driver.execute(&context, deadline, command, limit).await }))
+            Ok(spawned(
+                &runtime,
+                async move { driver.execute(&context, deadline, command, call.limit).await },
+            ))
         })
     }
 }

@@ -30,7 +30,7 @@ const MAX_FALLBACK_RETRY_AFTER: Duration = Duration::from_secs(1);
 pub struct Decision {
     /// The permits were granted, or with `peek`: would have been.
     pub allowed: bool,
-    /// The number of permits in each period of the limit in force, which may be that of a newer client.
+    /// The number of permits in each period of the limit in force, which may be the stricter one of another client.
     pub limit: u64,
     /// The period of the limit in force.
     pub per: Duration,

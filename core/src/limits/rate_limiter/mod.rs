@@ -57,9 +57,9 @@ use crate::util::time::Instant;
 
 use answers::{bound_single_try, deadline_error, no_response, peek, try_acquire, while_reachable};
 pub use decision::Decision;
-use local::{Caller, Driver, Drivers, Recipient};
+use local::{Call, Caller, Driver, Drivers, Recipient};
 pub use permit_reservation::PermitReservation;
-use shared::{Limit, WaitLimit};
+use shared::{Limit, Role, WaitLimit};
 pub(crate) use shared::{describe, expiry};
 
 /// A rate limiter at a path, for all its clients together. Returned by [`Client::rate_limiter`](crate::Client::rate_limiter),
@@ -88,12 +88,11 @@ pub(crate) use shared::{describe, expiry};
 /// for its permits asks again, behind the other clients. Callers of [`reserve`](RateLimiter::reserve) keep their order only within a
 /// client.
 ///
-/// **Changes.** The limit is stored in the node. If clients give different ones, that of the client which connected last applies to
-/// all, so a new version of a program brings its limit with it while old processes still run. These log a warning, and
-/// [`Decision::limit`] tells the limit in force. A client that asks for permits through a new handle with another limit counts as
-/// connected at that moment, and logs a warning: two limits need two paths.
-/// A limit lapses when no client has asked for permits with it for 20 seconds, so that of a removed canary
-/// does not stay. [`update`](RateLimiter::update) sets a limit for all clients, whatever their programs give.
+/// **Changes.** No call is granted beyond the numbers of its own handle, unless [`update`](RateLimiter::update) has set a limit for
+/// all clients. If clients give different numbers, the strictest apply to all, and [`Decision::limit`] tells them. A looser limit
+/// replaces them when a client with it connects or switches to it, until the next call with the stricter one. It also does once no
+/// client has asked for permits with the stricter one for 20 seconds. Two limits need two paths: a client that keeps alternating
+/// between two periods fails with `INVALID_ARGUMENT`.
 ///
 /// # Examples
 /// ```no_run
@@ -111,12 +110,9 @@ pub struct RateLimiter {
     context: SharedContext,
     parts: Result<(ZnodePath, Limit)>,
     on_unreachable: OnUnreachable,
-    prefers_stored: bool,
+    role: Role,
     /// Set by the first call. It keeps this client's state of the limiter alive.
     driver: OnceLock<Arc<Driver>>,
-    /// Set once this handle's limit has become the limit that the client offers to the node. The first call for permits does
-    /// that.
-    offered: OnceLock<()>,
     waits: Arc<Recorder>,
     instruments: Arc<Instruments>,
 }
@@ -141,15 +137,13 @@ impl RateLimiter {
     ) -> RateLimiter {
         let parts = path.and_then(|path| Ok((path, Limit::new(permits, per)?)));
         let on_unreachable = OnUnreachable::default();
-        let (driver, offered) = (OnceLock::new(), OnceLock::new());
         let instruments = context.instruments(Kind::RateLimiter);
         RateLimiter {
             context,
             parts,
             on_unreachable,
-            prefers_stored: false,
-            driver,
-            offered,
+            role: Role::Own,
+            driver: OnceLock::new(),
             waits: Arc::default(),
             instruments,
         }
@@ -176,7 +170,8 @@ impl RateLimiter {
     /// usually costs no round trip.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if `permits` is 0 or more than can ever be used at once; `BAD_DATA` if the node is not that of a limiter;
+    /// `INVALID_ARGUMENT` if `permits` is 0 or more than can ever be used at once, or if the client keeps alternating between two
+    /// periods; `BAD_DATA` if the node is not that of a limiter;
     /// `CONNECTION_LOST` if a request is needed and the client cannot reconnect in time; `TIMEOUT` if the server does not
     /// answer within the operation's timeout, by default a quarter of the session timeout; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`,
     /// `FORKED`. [`on_unreachable`](RateLimiter::on_unreachable) replaces `CONNECTION_LOST` and `TIMEOUT`.
@@ -194,8 +189,8 @@ impl RateLimiter {
     /// ```
     pub fn try_acquire(&self, permits: u64) -> Op<bool> {
         let choice = self.on_unreachable;
-        self.limit(permits, Ok, move |driver, context, deadline| {
-            try_acquire(&driver, context, permits, deadline, choice, Caller::Trying)
+        self.limit(permits, Ok, move |driver, context, deadline, call| {
+            try_acquire(&driver, context, call, deadline, choice, Caller::Trying)
         })
         .counted(&self.instruments, |counts, outcome| {
             counts.count_decision(labels::Decision::of(outcome, |allowed| *allowed));
@@ -220,8 +215,8 @@ impl RateLimiter {
     /// ```
     pub fn check(&self, permits: u64) -> Op<Decision> {
         let choice = self.on_unreachable;
-        self.limit(permits, self.fallback_decision(), move |driver, context, deadline| {
-            try_acquire(&driver, context, permits, deadline, choice, |answer| Caller::Checking {
+        self.limit(permits, self.fallback_decision(), move |driver, context, deadline, call| {
+            try_acquire(&driver, context, call, deadline, choice, |answer| Caller::Checking {
                 answer,
                 permits,
             })
@@ -232,7 +227,7 @@ impl RateLimiter {
     }
 
     /// Returns what [`check`](RateLimiter::check) would, without acquiring permits. Costs one round trip, or none if it is known that
-    /// they are not free. If this client brings another limit, that applies from its first call for permits on.
+    /// they are not free. If this handle brings another limit, that applies from its first call for permits on.
     ///
     /// # Errors
     /// Those of [`try_acquire`](RateLimiter::try_acquire).
@@ -248,40 +243,8 @@ impl RateLimiter {
     /// ```
     pub fn peek(&self, permits: u64) -> Op<Decision> {
         let (choice, undecided) = (self.on_unreachable, self.degraded(self.fallback_decision()));
-        self.start(permits, move |driver, context, deadline, limit| {
-            choice.apply(&context, peek(driver, &context, permits, deadline, choice, limit), undecided)
-        })
-    }
-
-    /// Returns permits that were acquired through this client and are not needed, so that others can use them at once.
-    ///
-    /// It returns this client's latest permits, whichever call acquired them. So a late refund frees newer permits that are in use,
-    /// and the limit can be exceeded. To correct an estimate, use [`reserve`](RateLimiter::reserve), whose permits no refund takes.
-    ///
-    /// Permits of other clients are not affected, and callers that wait there keep their times. Permits that were granted without a
-    /// server, by [`on_unreachable`](RateLimiter::on_unreachable), were never taken there, so no others become free for them.
-    ///
-    /// # Errors
-    /// `INVALID_ARGUMENT` if `permits` is 0; `TIMEOUT` if nothing was sent before the deadline, so that nothing changes;
-    /// `INDETERMINATE` if it was sent and not answered: the permits may be returned, and another call would return others;
-    /// `CONNECTION_LOST` if the timeout is 0 and there is no connection; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
-    ///
-    /// # Cancel safety
-    /// The permits may be returned or not.
-    ///
-    /// # Examples
-    /// ```no_run
-    /// # async fn example(limiter: zkcoord::RateLimiter) -> zkcoord::Result<()> {
-    /// limiter.acquire(5).await?;
-    /// let sent = 3;
-    /// limiter.refund(5 - sent).await?;
-    /// # Ok(()) }
-    /// ```
-    pub fn refund(&self, permits: u64) -> Op<()> {
-        self.start(permits, move |driver, context, deadline, _| {
-            context.check_open()?;
-            let runtime = context.runtime().clone();
-            Ok(spawned(&runtime, async move { driver.refund(&context, deadline, permits).await }))
+        self.start(permits, move |driver, context, deadline, call| {
+            choice.apply(&context, peek(driver, &context, call, deadline, choice), undecided)
         })
     }
 
@@ -307,7 +270,7 @@ impl RateLimiter {
     /// ```
     pub fn acquire(&self, permits: u64) -> Op<()> {
         let otherwise = |allowed| if allowed { Ok(()) } else { Err(no_response()) };
-        self.limit(permits, otherwise, self.waiter(permits, Recipient::Acquire))
+        self.limit(permits, otherwise, self.waiter(Recipient::Acquire))
             .counted(&self.instruments, self.wait_outcome_counter())
     }
 
@@ -323,14 +286,14 @@ impl RateLimiter {
         self.waits.stats()
     }
 
-    /// Returns the function that queues a caller for `permits`, and bounds its wait.
+    /// Returns the function that queues a caller, and bounds its wait.
     fn waiter<T: Send + 'static>(
         &self,
-        permits: u64,
         recipient: fn(oneshot::Sender<Result<T>>) -> Recipient,
-    ) -> impl FnOnce(Arc<Driver>, Arc<Context>, Deadline) -> Result<Answer<T>> + Send + use<T> {
+    ) -> impl FnOnce(Arc<Driver>, Arc<Context>, Deadline, Call) -> Result<Answer<T>> + Send + use<T> {
         let (waits, choice) = (self.waits.clone(), self.on_unreachable);
-        move |driver, context, deadline| {
+        move |driver, context, deadline, call| {
+            let permits = call.permits;
             let wait_limit = match deadline {
                 Deadline::Never => WaitLimit::Endless,
                 Deadline::At(instant) => WaitLimit::Until(instant),
@@ -344,7 +307,7 @@ impl RateLimiter {
             };
             let caller =
                 Caller::Waiting { answer: recipient(answer), permits, since, budget, waits: waits.clone() };
-            if !driver.enter(&context, permits, wait_limit, choice, caller)? {
+            if !driver.enter(&context, call, wait_limit, choice, caller)? {
                 return Ok(verdict);
             }
             let given = context.clone();
@@ -372,14 +335,6 @@ impl RateLimiter {
         }
     }
 
-    /// Makes this handle's limit the one that the client offers to the node (`shared/configuration.rs`). Only the first call has
-    /// an effect.
-    fn offer(&self) {
-        if let Ok((context, driver, limit)) = self.driver() {
-            self.offered.get_or_init(|| driver.offer(context, limit, self.prefers_stored));
-        }
-    }
-
     /// Returns a function that builds the degraded [`Decision`] that the caller gets when no server responds.
     fn fallback_decision(&self) -> impl FnOnce(bool) -> Result<Decision> + Send + 'static {
         let parts = self.parts.clone();
@@ -402,18 +357,11 @@ impl RateLimiter {
         &self,
         permits: u64,
         otherwise: impl FnOnce(bool) -> Result<T> + Send + 'static,
-        enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline) -> Result<Answer<T>> + Send + 'static,
+        enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline, Call) -> Result<Answer<T>> + Send + 'static,
     ) -> Op<T> {
         let (choice, otherwise) = (self.on_unreachable, self.degraded(otherwise));
-        self.offer();
-        self.start(permits, move |driver, context, deadline, _| {
-            let answer = enter(driver.clone(), context.clone(), deadline);
-            choice.apply(&context, answer, move |allowed| {
-                if allowed {
-                    driver.note_without_server(permits);
-                }
-                otherwise(allowed)
-            })
+        self.start(permits, move |driver, context, deadline, call| {
+            choice.apply(&context, enter(driver, context.clone(), deadline, call), otherwise)
         })
     }
 
@@ -421,20 +369,20 @@ impl RateLimiter {
     fn start<T: Send + 'static>(
         &self,
         permits: u64,
-        enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline, Limit) -> Result<Answer<T>> + Send + 'static,
+        enter: impl FnOnce(Arc<Driver>, Arc<Context>, Deadline, Call) -> Result<Answer<T>> + Send + 'static,
     ) -> Op<T> {
         Op::attempt(|| {
             let (context, driver, limit) = self.driver()?;
             let (context, driver) = (context.clone(), driver.clone());
             ranges::PERMITS.check(permits)?;
-            let runtime = context.runtime().clone();
+            let (runtime, call) = (context.runtime().clone(), Call { permits, limit, role: self.role });
             Ok(Op::starting(&runtime, move |deadline| {
                 let Some(turn) = driver.early_calls.turn(&context) else {
-                    return enter(driver, context, deadline, limit);
+                    return enter(driver, context, deadline, call);
                 };
                 Ok(spawned(&context.runtime().clone(), async move {
                     let turn = deadline.run(turn).await;
-                    let answer = enter(driver, context, deadline, limit)?;
+                    let answer = enter(driver, context, deadline, call)?;
                     drop(turn);
                     answer.await.unwrap_or_else(|_| Err(Error::internal("a call was dropped unanswered")))
                 }))

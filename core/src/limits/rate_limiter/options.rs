@@ -1,8 +1,7 @@
 //! The options of a rate limiter's handle.
 
-use std::sync::OnceLock;
-
 use super::RateLimiter;
+use super::shared::Role;
 use crate::limits::on_unreachable::OnUnreachable;
 use crate::locks::labels::keep_error;
 
@@ -20,7 +19,6 @@ impl RateLimiter {
     #[must_use]
     pub fn permits(mut self, permits: f64) -> RateLimiter {
         self.parts = self.parts.and_then(|(path, limit)| Ok((path, limit.with_permits(permits)?)));
-        self.offered = OnceLock::new();
         self
     }
 
@@ -49,7 +47,6 @@ impl RateLimiter {
     #[must_use]
     pub fn burst(mut self, burst: u64) -> RateLimiter {
         self.parts = self.parts.and_then(|(path, limit)| Ok((path, limit.with_burst(burst)?)));
-        self.offered = OnceLock::new();
         self
     }
 
@@ -66,8 +63,16 @@ impl RateLimiter {
     /// ```
     #[must_use]
     pub fn prefer_stored(mut self, prefer: bool) -> RateLimiter {
-        self.prefers_stored = prefer;
-        self.offered = OnceLock::new();
+        self.role = if prefer { Role::Fallback } else { Role::Own };
+        self
+    }
+
+    /// Marks the numbers of this handle as placeholders, for a binding whose caller gave none. The handle uses the stored limit, and
+    /// its calls for permits fail while there is none.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn without_numbers(mut self) -> RateLimiter {
+        self.role = Role::Placeholder;
         self
     }
 

@@ -1,7 +1,7 @@
 //! Permits that are taken as an estimate, and settled when the real cost is known.
 //!
 //! 1. `reserve` waits in the same local queue as `acquire`. The reservation then takes the slots of its permits out of the client's
-//!    cache, so the client keeps no state for the reservation, and `refund` cannot return its permits.
+//!    cache, so the client keeps no state for the reservation.
 //! 2. To settle below the estimate, the client reports the rest of those slots as unused. The node ignores slots that it no longer counts.
 //! 3. To settle above the estimate, the client adds the excess to the window, as used now.
 
@@ -65,11 +65,10 @@ impl RateLimiter {
     pub fn reserve(&self, permits: u64) -> Op<PermitReservation> {
         let otherwise =
             self.degraded(|allowed| if allowed { Ok(Grant::default()) } else { Err(no_response()) });
-        let wait = self.waiter(permits, Recipient::Reserve);
-        self.offer();
+        let wait = self.waiter(Recipient::Reserve);
         let limiter = self.clone();
-        self.start(permits, move |driver, context, deadline, _| {
-            let granted = wait(driver, context.clone(), deadline);
+        self.start(permits, move |driver, context, deadline, call| {
+            let granted = wait(driver, context.clone(), deadline, call);
             let granted = limiter.on_unreachable.apply(&context, granted, otherwise)?;
             Ok(then(&context, granted, move |grant| Ok(PermitReservation::new(limiter, permits, grant?))))
         })

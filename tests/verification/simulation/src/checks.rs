@@ -92,11 +92,11 @@ checks! {
     ContenderExists, ContenderHasItsRole, QueueIsComplete, QueueIsInOrder, HolderIsNamed,
     // rate_limiter.rs
     DecisionIsConsistent, DecisionNamesTheLimitInForce, RefusedPermitsAreTaken, BurstIsKept,
-    IdleLimiterGrantsABurst, RetryAfterSuffices, ResetFreesPermits, LimitIsKept,
+    IdleLimiterGrantsABurst, RetryAfterSuffices, ResetFreesPermits, LimitIsKept, OwnLimitIsKept,
     // rates.rs
     WaitersReachTheRate, SaturatedLimitIsKept,
     // rollouts.rs
-    NewestLiveLimitIsInForce,
+    StrictestLiveLimitIsInForce,
     // run_loops.rs
     BadShardStopsNoOther, BadShardIsRetried, AllWorkResumes, EndingRunStartsNothing, LastCheckpointIsStored,
     OnlyFailuresAreReported, RetryBacksOff, RunEndsForItsReason, EveryFailureIsReported,

@@ -8,7 +8,6 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use super::caller::{Caller, Grant, Verdict};
-use super::collisions::LimitConflicts;
 use super::early_calls::EarlyCalls;
 use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
 use crate::context::Context;
@@ -17,7 +16,7 @@ use crate::ledger::Ledger;
 use crate::limits::on_unreachable::OnUnreachable;
 use crate::limits::rate_limiter::decision::Decision;
 use crate::limits::rate_limiter::shared::{
-    Command, Limit, LimiterNode, Offer, Request, RequestOutcome, WaitLimit,
+    Command, Limit, LimiterNode, Offer, Request, RequestOutcome, Role, WaitLimit,
 };
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
@@ -27,6 +26,14 @@ use crate::util::time::{BootInstant, Instant};
 
 /// The driver wakes up at least this often, to notice that its waiters have gone and stop keeping the client alive.
 const MAX_SLEEP: Duration = Duration::from_secs(1);
+
+/// The permits that a call asks for, and the numbers of its handle.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Call {
+    pub(crate) permits: u64,
+    pub(crate) limit: Limit,
+    pub(crate) role: Role,
+}
 
 #[derive(Debug)]
 pub(crate) struct Driver {
@@ -62,18 +69,6 @@ impl Driver {
         self.scheduler.lock().idle_state(Instant::now())
     }
 
-    /// Sets the limit that this client offers to the node. If `is_fallback` is set, `limit` is used only when the node has no
-    /// limit yet.
-    pub(crate) fn offer(&self, context: &Context, limit: Limit, is_fallback: bool) {
-        if is_fallback {
-            return self.scheduler.lock().set_fallback(limit);
-        }
-        let replaced = self.scheduler.lock().set_offer(limit, BootInstant::now());
-        if let Some(replaced) = replaced {
-            context.shared::<LimitConflicts>().warn(&self.path, replaced, limit);
-        }
-    }
-
     /// Fails all waiters, and starts returning their reserved permits to the node. The returned receiver completes when that is
     /// done. Returns `None` if the driver's task is not running.
     pub(super) fn begin_close(&self) -> Option<oneshot::Receiver<()>> {
@@ -91,7 +86,7 @@ impl Driver {
     pub(crate) fn enter(
         self: &Arc<Self>,
         context: &Arc<Context>,
-        permits: u64,
+        Call { permits, limit, role }: Call,
         wait_limit: WaitLimit,
         choice: OnUnreachable,
         caller: Caller,
@@ -100,6 +95,8 @@ impl Driver {
         let now = now(context);
         let mut scheduler = self.scheduler.lock();
         scheduler.note_rollbacks(context.supervisor().rollbacks());
+        scheduler.note_call(limit, role)?;
+        scheduler.update_offer(BootInstant::now);
         scheduler.check_permits(permits, now.instant)?;
         let verdict = match (scheduler.try_answer(permits, wait_limit, now), now.leader) {
             (Some(Verdict::Granted), Some(leader)) => {
@@ -173,6 +170,7 @@ impl Driver {
     fn step(&self, context: &Context) -> Step {
         let mut scheduler = self.scheduler.lock();
         scheduler.note_rollbacks(context.supervisor().rollbacks());
+        scheduler.update_offer(BootInstant::now);
         let step = scheduler.step(now(context), self.ledger.clients());
         if step.is_idle {
             *self.stopped.lock() = None;
@@ -223,7 +221,8 @@ impl Driver {
         // stored limit whose offer has lapsed (`shared/renewal.rs`).
         let own = self.scheduler.lock().offer().filter(|own| own.limit == limit);
         let offer = own.unwrap_or(Offer { limit, made: context.created() });
-        let request = Request { is_offered: own.is_some(), ..Request::new(Command::Report, offer) };
+        let role = if own.is_some() { Role::Own } else { Role::Fallback };
+        let request = Request { role, ..Request::new(Command::Report, offer) };
         self.ledger.request(context, Deadline::Never, request, |caller| caller)
     }
 
@@ -236,28 +235,6 @@ impl Driver {
         limit: Limit,
     ) -> Result<()> {
         self.change(context, deadline, Request::new(command, Offer { limit, made: context.created() })).await
-    }
-
-    /// Notes that a caller was granted permits without a server.
-    pub(crate) fn note_without_server(&self, permits: u64) {
-        self.scheduler.lock().note_without_server(permits);
-    }
-
-    /// Returns up to `permits` used permits to the node, unless they have already left the window.
-    pub(crate) async fn refund(
-        &self,
-        context: &Arc<Context>,
-        deadline: Deadline,
-        permits: u64,
-    ) -> Result<()> {
-        let Some(request) = self.scheduler.lock().refund(permits) else { return Ok(()) };
-        let usages = request.usages.clone();
-        let refunded = self.change(context, deadline, request).await;
-        if refunded.as_ref().is_err_and(|error| error.code() != ErrorCode::Indeterminate) {
-            // Undo the refund locally, so that the caller can retry it. Nothing was written.
-            self.scheduler.lock().undo_refund(usages);
-        }
-        refunded
     }
 
     /// Tells the node that a caller has `used` more or fewer permits than it had `reserved`.
@@ -286,7 +263,7 @@ impl Driver {
         settled
     }
 
-    /// Sends a change, such as a reset or a refund, and then checks whether the waiters can be served earlier. If the request has
+    /// Sends a change, such as a reset or a settlement, and then checks whether the waiters can be served earlier. If the request has
     /// not been sent by the deadline, it is withdrawn.
     async fn change(&self, context: &Arc<Context>, deadline: Deadline, request: Request) -> Result<()> {
         let answer = self.ledger.request(context, deadline, request, |caller| caller)?;
@@ -324,7 +301,7 @@ impl Driver {
             tracing::info!(node = self.path.as_str(), %limit, "the limit of this client is in force again");
         } else {
             let path = self.path.as_str();
-            tracing::warn!(node = path, %limit, %own, "a newer client or an update has set another limit");
+            tracing::warn!(node = path, %limit, %own, "another client or an update has set another limit");
         }
         result
     }

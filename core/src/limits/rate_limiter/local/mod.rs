@@ -1,7 +1,7 @@
 //! One client's side of a rate limiter: its callers, the permits that it has, and the task that asks for more.
 
+mod alternation;
 mod caller;
-mod collisions;
 mod driver;
 mod drivers;
 mod early_calls;
@@ -10,5 +10,5 @@ mod prefetch;
 mod scheduler;
 
 pub(super) use caller::{Caller, Grant, Recipient, timed_out};
-pub(super) use driver::Driver;
+pub(super) use driver::{Call, Driver};
 pub(super) use drivers::Drivers;

@@ -1,4 +1,4 @@
-//! The permits that this client has reserved but not used yet, and a record of the used ones for reports and refunds.
+//! The permits that this client has reserved but not used yet, and the reports on the used ones.
 
 use std::collections::VecDeque;
 
@@ -11,33 +11,11 @@ pub(super) struct PermitCache {
     slots: VecDeque<Slot>,
     /// The permits that were used or dropped, and not yet reported to the node. Here `until` is the moment of use.
     unreported: Vec<Usage>,
-    /// The used permits that were reported and may be refunded. Here `until` is the moment until which the node counts them.
-    reported: VecDeque<Slot>,
-    /// Pending reports that permits granted by `reserve` were used before their slots ended. They are kept apart from
-    /// `unreported`, so that `refund` cannot return these permits.
+    /// Pending reports that permits granted by `reserve` were used before their slots ended. A settlement sends them first.
     reserved_early: Vec<Usage>,
 }
 
-/// The maximum number of reported slots that are kept for refunds. A whole window fits, because older slots are merged.
-const MAX_REPORTED: usize = 256;
-
-/// How many of the newest entries in `reported` are never merged with their neighbours.
-const UNMERGED_SLOTS: usize = 16;
-
 impl PermitCache {
-    /// Creates a cache from the refundable permits that [`used`](PermitCache::used) returned for an earlier cache.
-    pub(super) fn with_used(used: Vec<Slot>) -> PermitCache {
-        PermitCache { reported: used.into(), ..PermitCache::default() }
-    }
-
-    /// Returns the permits that may be refunded.
-    pub(super) fn used(&self) -> Vec<Slot> {
-        let unreported = self.unreported.iter().filter(|usage| usage.until.is_some()).map(|usage| usage.slot);
-        let mut used: Vec<_> = self.reported.iter().copied().chain(unreported).collect();
-        used.shrink_to_fit();
-        used
-    }
-
     pub(super) fn insert(&mut self, slot: Slot) {
         let later = self.slots.iter().rev().take_while(|other| other.from > slot.from).count();
         self.slots.insert(self.slots.len() - later, slot);
@@ -169,23 +147,17 @@ impl PermitCache {
     pub(super) fn take_report(&mut self, limit: &Limit) -> Vec<Usage> {
         let counted = |used: i64| used.saturating_add(micros(limit.slot_length()));
         let usages = std::mem::take(&mut self.unreported).into_iter();
-        let usages: Vec<_> = usages.map(|usage| Usage { until: usage.until.map(counted), ..usage }).collect();
-        for Usage { slot, until } in &usages {
-            if let Some(until) = until {
-                self.remember(Slot { until: slot.until.min(*until), ..*slot }, limit);
-            }
-        }
-        let changes =
-            usages.into_iter().filter(|usage| usage.until.is_none_or(|until| until < usage.slot.until));
+        let usages = usages.map(|usage| Usage { until: usage.until.map(counted), ..usage });
+        let changes = usages.filter(|usage| usage.until.is_none_or(|until| until < usage.slot.until));
         changes.chain(self.take_reserved_early()).collect()
     }
 
-    /// Removes the `permits` that were just taken from the record of used permits, so that they belong to a `PermitReservation`
-    /// and `refund` cannot return them. Returns their slots as the node will count them after their use is reported.
+    /// Removes the `permits` that were just taken from the record of used permits, so that they belong to a `PermitReservation`.
+    /// Returns their slots as the node will count them after their use is reported.
     pub(super) fn detach(&mut self, permits: u64, now: LeaderTimeRange, limit: &Limit) -> Vec<Slot> {
         let counted = now.latest.saturating_add(micros(limit.slot_length()));
         let taken = self.take_used(permits);
-        let detach = |Usage { slot, .. }| {
+        let detach = |slot: Slot| {
             if counted < slot.until {
                 self.reserved_early.push(Usage { slot, until: Some(counted) });
             }
@@ -204,59 +176,23 @@ impl PermitCache {
         self.reserved_early.extend(usages);
     }
 
-    /// Records used permits for a refund, and forgets those that have left the window.
-    fn remember(&mut self, slot: Slot, limit: &Limit) {
-        let is_over = |first: &Slot| limit.rounded(first.until).saturating_add(limit.length()) < slot.from;
-        while self.reported.len() >= MAX_REPORTED || self.reported.front().is_some_and(is_over) {
-            self.reported.pop_front();
-        }
-        self.reported.push_back(slot);
-        let Some(index) = self.reported.len().checked_sub(UNMERGED_SLOTS + 2) else { return };
-        let [first, next] = [index, index + 1].map(|index| self.reported[index]);
-        if (first.epoch, limit.rounded(first.until)) == (next.epoch, limit.rounded(next.until)) {
-            // Merge the two entries, and clear `start`. The burst window counts them at different times, so the merged entry
-            // cannot be refunded there. Without a `start`, that window ignores the refund.
-            self.reported[index] = Slot { permits: first.permits + next.permits, start: 0, ..first };
-            self.reported.remove(index + 1);
-        }
-    }
-
     /// Returns a report that marks every cached permit as unused. The cache itself is not changed.
     pub(super) fn as_unused(&self) -> Vec<Usage> {
         self.slots.iter().map(|slot| Usage { slot: *slot, until: None }).collect()
     }
 
-    /// Records permits that were granted without a server, so that refunding them does not free permits that the node did count.
-    pub(super) fn note_without_server(&mut self, permits: u64) {
-        let slot = Slot::without_server(permits);
-        self.note_use(slot, Some(slot.until));
-    }
-
-    /// Takes out up to `permits` of the used permits, the latest first, to be reported as unused. The node ignores those that were
-    /// granted without a server.
-    pub(super) fn take_used(&mut self, permits: u64) -> Vec<Usage> {
-        let mut missing = permits;
-        let mut refunded = Vec::new();
-        let mut take = |slot: &mut Slot| {
-            let taken = missing.min(slot.permits);
-            (missing, slot.permits) = (missing - taken, slot.permits - taken);
-            if taken > 0 {
-                refunded.push(Usage { slot: Slot { permits: taken, ..*slot }, until: None });
-            }
-        };
-        let unreported = self.unreported.iter_mut().rev().filter(|usage| usage.until.is_some());
-        unreported.for_each(|usage| take(&mut usage.slot));
-        self.reported.iter_mut().rev().for_each(take);
-        self.unreported.retain(|usage| usage.slot.permits > 0);
-        self.reported.retain(|slot| slot.permits > 0);
-        refunded
-    }
-
-    /// Puts back what [`take_used`](PermitCache::take_used) returned, because it was not reported.
-    pub(super) fn put_back_used(&mut self, usages: Vec<Usage>) {
-        // Restore the original order. The moments of use are gone, so count the permits until the end of their slots.
-        let used = usages.into_iter().rev().map(|usage| Usage { until: Some(usage.slot.until), ..usage });
-        self.unreported.extend(used);
+    /// Takes the latest `permits` out of the unreported uses, latest first.
+    fn take_used(&mut self, mut permits: u64) -> Vec<Slot> {
+        let mut taken = Vec::new();
+        while permits > 0
+            && let Some(Usage { slot, .. }) = self.unreported.last_mut()
+        {
+            let part = permits.min(slot.permits);
+            (permits, slot.permits) = (permits - part, slot.permits - part);
+            taken.push(Slot { permits: part, ..*slot });
+            self.unreported.pop_if(|usage| usage.slot.permits == 0);
+        }
+        taken
     }
 
     /// Returns how many permits may certainly be used now.
@@ -373,29 +309,7 @@ mod tests {
             Vec::from_iter(report.iter().map(|usage| (usage.slot.permits, usage.until))),
             [(3, Some(161))]
         );
-        assert_eq!(
-            permit_cache.used().iter().map(|slot| slot.permits).sum::<u64>(),
-            1,
-            "that of the acquire"
-        );
         assert_eq!(permit_cache.take_report(&limit), []);
-    }
-
-    #[test]
-    fn all_permits_that_count_can_be_refunded_and_no_others_are_remembered() {
-        const SECOND: i64 = 1_000_000;
-        let limit = Limit::new(10_000, Duration::from_secs(3600)).unwrap();
-        for (pause, remembered, refunded) in [(1, 220, 3600..3640), (3000, 2, 2..3)] {
-            let mut permit_cache = PermitCache::default();
-            for moment in (1..20_000).map(|number| number * pause * SECOND) {
-                permit_cache.insert(slot((moment, moment + SECOND, 1)));
-                assert!(permit_cache.take(1, at(moment, moment)));
-                permit_cache.take_report(&limit);
-            }
-            assert!(permit_cache.used().len() <= remembered, "{}", permit_cache.used().len());
-            let all: u64 = permit_cache.take_used(u64::MAX).iter().map(|usage| usage.slot.permits).sum();
-            assert!(refunded.contains(&all), "{all}");
-        }
     }
 
     #[test]

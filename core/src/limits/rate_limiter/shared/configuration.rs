@@ -5,11 +5,15 @@
 //!    whichever process writes next. An offer lapses when no client has repeated it for a while (`renewal.rs`), and any client's
 //!    offer can then replace it. A client without a limit of its own offers nothing. Its fallback counts as the oldest possible
 //!    offer.
-//! 2. An update overrides some parts of the limit, for all clients. Offers are still recorded, but have no effect until an update
+//! 2. No client reserves permits under a limit that is looser than its own. It first replaces the offer with the stricter of the
+//!    two (`strictness.rs`), which counts as made at that moment. So a raised limit applies once the last process with the old one
+//!    is gone. A call that fits its client's burst, but not the stored one, replaces the offer too, because it could never be
+//!    granted otherwise.
+//! 3. An update overrides some parts of the limit, for all clients. Offers are still recorded, but have no effect until an update
 //!    without values removes the override.
-//! 3. An update does not offer the client's own limit, because it may come from an administration tool. If the node has no offer
+//! 4. An update does not offer the client's own limit, because it may come from an administration tool. If the node has no offer
 //!    yet, it records which parts the update has set, and the first offer supplies the other parts.
-//! 4. A change begins another [`Epoch`]. Permits that were reserved for more than [`LIMIT_CHANGE_GRACE`] after it are void, and
+//! 5. A change begins another [`Epoch`]. Permits that were reserved for more than [`LIMIT_CHANGE_GRACE`] after it are void, and
 //!    their clients ask again, so that nobody waits for the time that an old limit has given them. A client learns of a change in
 //!    time because it uses no permit unless it has seen the node within [`MAX_STATE_AGE_TO_GRANT`].
 
@@ -35,6 +39,17 @@ pub(crate) struct Offer {
     pub(crate) limit: Limit,
     /// When the client was created, or when it last switched to a different limit.
     pub(crate) made: BootInstant,
+}
+
+/// What the numbers of a handle mean to the node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// They are offered, and no call is granted beyond them.
+    Own,
+    /// They apply only while the node has no limit.
+    Fallback,
+    /// The program gave none, so no permits are granted while the node has no limit.
+    Placeholder,
 }
 
 /// Identifies the period since the last change of the limit or reset. It is the time of the last change in microseconds since

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use super::window::{Window, round_up};
+use super::window::Window;
 use crate::error::{ArgumentValue, Error, Result, shown};
 use crate::ranges;
 
@@ -55,7 +55,7 @@ impl Limit {
 
     /// Returns this limit with another number of permits, which may have a fraction, and the default burst.
     pub(crate) fn with_permits(self, permits: f64) -> Result<Limit> {
-        let (permits, per) = Limit::to_whole_permits(permits, Duration::from_micros(self.given_per as u64))?;
+        let (permits, per) = Limit::to_whole_permits(permits, self.given_per())?;
         Ok(Limit { given_per: self.given_per, ..Limit::new(permits, per)? })
     }
 
@@ -117,7 +117,7 @@ impl Limit {
         let permits = self.permits as f64 * self.given_per as f64 / self.per as f64;
         LimitChange {
             permits: parts.has(Parts::PERMITS).then_some(permits),
-            per: parts.has(Parts::PER).then_some(Duration::from_micros(self.given_per as u64)),
+            per: parts.has(Parts::PER).then_some(self.given_per()),
             burst: parts.has(Parts::BURST).then_some(self.burst),
         }
     }
@@ -137,6 +137,11 @@ impl Limit {
         Duration::from_micros(self.per as u64)
     }
 
+    /// Returns the period as it was given, without the stretch for a fractional number of permits.
+    pub(crate) fn given_per(&self) -> Duration {
+        Duration::from_micros(self.given_per as u64)
+    }
+
     /// Returns the length of the main window, in microseconds.
     pub(crate) fn length(&self) -> i64 {
         self.length_of(self.max_permits())
@@ -151,11 +156,6 @@ impl Limit {
     /// stores at most two windows' worth of permits. A caller that must wait longer gets a place in the queue instead of a slot.
     pub(crate) fn max_reserve_ahead(&self) -> i64 {
         (self.shortest() + self.shortest() / 8).max(MIN_RESERVE_AHEAD)
-    }
-
-    /// Rounds `moment` up to the precision with which the main window stores times.
-    pub(crate) fn rounded(&self, moment: i64) -> i64 {
-        round_up(moment, self.length())
     }
 
     /// Returns how many permits the main window allows.
@@ -228,6 +228,11 @@ impl Parts {
 
     pub(super) fn with(self, other: Parts) -> Parts {
         Parts(self.0 | other.0)
+    }
+
+    /// Returns whether these parts make a limit without a program's numbers.
+    pub(super) fn are_complete(self) -> bool {
+        self.has(Parts::PERMITS) && self.has(Parts::PER)
     }
 
     fn has(self, part: Parts) -> bool {

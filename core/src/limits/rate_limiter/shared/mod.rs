@@ -3,16 +3,19 @@
 mod booking;
 mod configuration;
 mod estimates;
+mod history;
 mod limit;
 mod node;
 mod renewal;
 mod request;
 mod reservations;
 mod slot;
+mod strictness;
 mod window;
 
-pub(crate) use configuration::{LONGEST_SLOT, MAX_STATE_AGE_TO_GRANT, Offer};
+pub(crate) use configuration::{LONGEST_SLOT, MAX_STATE_AGE_TO_GRANT, Offer, Role};
 pub(crate) use estimates::near_until;
+pub(crate) use history::History;
 pub(crate) use limit::{Limit, LimitChange, MAX_PERMITS};
 pub(crate) use node::{LimiterNode, describe, expiry};
 pub(crate) use request::{Command, Deferred, Demand, Request, RequestOutcome, WaitLimit, micros};

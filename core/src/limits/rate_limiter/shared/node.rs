@@ -85,8 +85,7 @@ impl Model for LimiterNode {
     }
 
     fn expiry(&self, reservations: &Reservations) -> Option<i64> {
-        let is_updated = reservations.configuration.is_some_and(|configuration| configuration.is_updated);
-        if is_updated { None } else { Some(reservations.idle_from().unwrap_or(0)) }
+        if reservations.is_updated() { None } else { Some(reservations.idle_from().unwrap_or(0)) }
     }
 
     fn apply(
@@ -108,7 +107,7 @@ pub(crate) fn expiry(data: &[u8]) -> Option<i64> {
 pub(crate) fn describe(data: &[u8]) -> Option<String> {
     let Some(reservations) = LimiterNode.read(data) else { return FORMAT.describe_newer(data) };
     let Configuration { in_force: limit, is_updated, named, .. } = reservations.configuration?;
-    if let Some(parts) = named {
+    if let Some(parts) = named.filter(|_| reservations.idle_from().is_none()) {
         return Some(format!("not in use, {}{BY_UPDATE}", limit.change_of(parts)));
     }
     let per = shown(Duration::from_micros(limit.per.unsigned_abs()));

@@ -16,6 +16,9 @@ pub(super) const RENEW_AFTER: i64 = 5;
 /// waiting sends a request only every ten seconds, and renews only offers older than [`RENEW_AFTER`].
 pub(super) const LAPSE_AFTER: i64 = 20;
 
+/// By how many microseconds the stored time of a write can precede the real one.
+pub(super) const MAX_TIMESTAMP_LAG: i64 = 13_000;
+
 const AGE_MODULUS: i64 = 10_000;
 const AGE_OFFSET: i64 = 7300;
 
@@ -47,7 +50,7 @@ mod tests {
         for now in 100 * SECOND - AGE_MODULUS..100 * SECOND + 2 * AGE_MODULUS {
             for seconds in [0, 1, 19, 20, 5000] {
                 let written = timestamp_with_age(now, seconds);
-                assert!((now - 13_000..=now).contains(&written));
+                assert!((now - MAX_TIMESTAMP_LAG..=now).contains(&written));
                 assert_eq!(age(written, now).min(LAPSE_AFTER), seconds.min(LAPSE_AFTER), "at {now}");
             }
         }

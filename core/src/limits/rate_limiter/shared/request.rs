@@ -1,8 +1,10 @@
 //! The requests of clients to the node of a limiter: the permits that they ask for, and their use of earlier ones.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::configuration::Offer;
+use super::configuration::{Offer, Role};
+use super::history::History;
 use super::limit::LimitChange;
 use super::reservations::Reservations;
 use super::slot::{Slot, Usage};
@@ -82,8 +84,9 @@ pub(crate) enum Command {
 pub(crate) struct Request {
     pub(crate) command: Command,
     pub(crate) offer: Offer,
-    /// `true` if the client wants the limit in `offer`. Otherwise that is only a fallback for a node without a limit.
-    pub(crate) is_offered: bool,
+    pub(crate) role: Role,
+    /// The permits to restore if the offer lengthens the window.
+    pub(crate) history: Option<Arc<History>>,
     pub(crate) usages: Vec<Usage>,
     /// The places in the queue that are to become slots.
     pub(crate) claims: Vec<Slot>,
@@ -119,7 +122,8 @@ impl Request {
         Request {
             command,
             offer,
-            is_offered: matches!(command, Command::Reserve),
+            role: if matches!(command, Command::Reserve) { Role::Own } else { Role::Fallback },
+            history: None,
             usages: Vec::new(),
             claims: Vec::new(),
             demands: Vec::new(),
@@ -135,6 +139,12 @@ impl Request {
             slot_length: 0,
             clients: 1,
         }
+    }
+
+    /// Returns the most permits that one demand asks for, or `None` if the request asks for no new permits, not even in advance.
+    pub(super) fn largest_demand(&self) -> Option<u64> {
+        let prefetch = (self.prefetch_now > 0 || self.prefetch_later > 0).then_some(1);
+        self.demands.iter().map(|demand| demand.permits).max().or(prefetch)
     }
 }
 

@@ -3,13 +3,13 @@
 mod pause;
 
 use super::booking::Bookings;
-use super::configuration::{Configuration, Epoch, LIMIT_CHANGE_GRACE, Offer};
-use super::limit::{Limit, SLOTS_PER_WINDOW};
+use super::configuration::{Configuration, Epoch, LIMIT_CHANGE_GRACE, Offer, Role};
+use super::limit::{Limit, Parts, SLOTS_PER_WINDOW};
 use super::renewal::{self, LAPSE_AFTER, RENEW_AFTER};
 use super::request::{Command, Request, RequestOutcome, micros};
 use super::slot::{Slot, Usage};
 use super::window::{FILLS_ANY_WINDOW, Window};
-use crate::error::Result;
+use crate::error::{Error, ErrorCode, Result};
 use crate::session::LeaderTimeRange;
 use crate::util::time::{BootInstant, Instant};
 
@@ -35,6 +35,11 @@ impl Reservations {
 
     pub(crate) fn epoch(&self) -> Epoch {
         self.configuration.map(|configuration| configuration.epoch).unwrap_or_default()
+    }
+
+    /// Returns whether an update has set the limit in force.
+    pub(crate) fn is_updated(&self) -> bool {
+        self.configuration.is_some_and(|configuration| configuration.is_updated)
     }
 
     /// Returns the earliest time at which `permits` may be used, or `i64::MIN` if they may be used at any time. Later
@@ -79,7 +84,8 @@ impl Reservations {
     /// `instant` and `boot` are the current time on this machine's clocks.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if an update would result in an invalid limit, or a pause is applied to a node without a limit.
+    /// `INVALID_ARGUMENT` if an update would result in an invalid limit, or if neither the node nor the request has a limit
+    /// for its permits or its pause.
     pub(crate) fn apply(
         &mut self,
         request: &Request,
@@ -90,10 +96,23 @@ impl Reservations {
         let mut next = self.clone();
         let has_moved = next.handle_clock_setback(now);
         let age = next.configuration.map_or(0, |_| renewal::age(next.written, now.earliest));
-        let is_replaced = request.is_offered && age >= LAPSE_AFTER && next.expire_offer(&request.offer);
+        let is_offered = request.role == Role::Own;
+        let is_replaced = is_offered && age >= LAPSE_AFTER && next.expire_offer(&request.offer);
+        let mut is_imposed = false;
         let mut changed = match request.command {
-            Command::Reserve if request.is_offered => next.offer(&request.offer, now, boot) || has_moved,
-            Command::Reserve => next.offer_at(request.offer.limit, 0, now) || has_moved,
+            Command::Reserve => match (request.role, request.largest_demand()) {
+                (Role::Own, permits) => {
+                    let is_new = next.offer(&request.offer, now, boot);
+                    is_imposed =
+                        permits.is_some_and(|permits| next.impose(request.offer.limit, permits, now));
+                    is_new || is_imposed || has_moved
+                }
+                (Role::Fallback, _) => next.offer_at(request.offer.limit, 0, now) || has_moved,
+                (Role::Placeholder, Some(_)) if !next.has_complete_limit() => {
+                    return Err(no_limit("take permits from"));
+                }
+                (Role::Placeholder, _) => has_moved,
+            },
             Command::Report => is_replaced && next.offer(&request.offer, now, boot),
             Command::Update(change) => {
                 let updated =
@@ -111,7 +130,12 @@ impl Reservations {
                 true
             }
         };
-        let renews = request.is_offered && next.has_offer(&request.offer);
+        if let Some(history) = request.history.as_ref().filter(|history| history.outlasts(self))
+            && let Some(window) = next.windows.first_mut()
+        {
+            history.restore(self, window, now, instant);
+        }
+        let renews = is_imposed || (is_offered && next.has_offer(&request.offer));
         // Write the node to renew an ageing offer even if no permits are reserved. Otherwise the offer of a client whose callers
         // only wait, or are refused, would lapse.
         changed |= renews && age >= RENEW_AFTER;
@@ -161,6 +185,11 @@ impl Reservations {
         self.configuration.is_some_and(|configuration| configuration.named.is_none())
     }
 
+    /// Returns whether a program or an update has given the node both permits and a period.
+    fn has_complete_limit(&self) -> bool {
+        self.configuration.is_some_and(|configuration| configuration.named.is_none_or(Parts::are_complete))
+    }
+
     fn has_offer(&self, offer: &Offer) -> bool {
         self.configuration.is_some_and(|configuration| configuration.offered.is_same(&offer.limit))
     }
@@ -177,6 +206,17 @@ impl Reservations {
     /// Records the limit that a client offers. Returns whether it replaced a different stored offer.
     fn offer(&mut self, offer: &Offer, now: LeaderTimeRange, boot: BootInstant) -> bool {
         self.offer_at(offer.limit, now.earliest.saturating_sub(micros(offer.made.until(boot))).max(0), now)
+    }
+
+    /// Puts a limit in force that is within `own` and has room for a call of `permits` (`configuration.rs`, step 2). Returns whether
+    /// that is a change.
+    fn impose(&mut self, own: Limit, permits: u64, now: LeaderTimeRange) -> bool {
+        let Some(Configuration { in_force, is_updated: false, made, .. }) = self.configuration else {
+            return false;
+        };
+        let stricter = in_force.stricter(own);
+        let limit = if stricter.burst < permits && permits <= own.burst { own } else { stricter };
+        !limit.is_same(&in_force) && self.offer_at(limit, now.earliest.max(made.saturating_add(1)), now)
     }
 
     fn offer_at(&mut self, limit: Limit, made: i64, now: LeaderTimeRange) -> bool {
@@ -279,6 +319,13 @@ pub(super) fn counted_until(slot: Slot, index: usize, window: &Window) -> i64 {
         // lengthened slot in full would block it.
         _ => slot.until.min(slot.start.saturating_add(window.length() / SLOTS_PER_WINDOW)),
     }
+}
+
+fn no_limit(action: &str) -> Error {
+    let problem = format!(
+        "cannot {action} a rate limiter that has no stored limit; make the limiter with its permits and period"
+    );
+    Error::new(ErrorCode::InvalidArgument, problem)
 }
 
 #[cfg(test)]

@@ -48,15 +48,6 @@ impl Slot {
         round_trip.min(MAX_DELAY) * 2 + TIMER_SLACK
     }
 
-    /// Returns a slot for permits that were granted without a server. Its moments are 0, so the node ignores its refund.
-    pub(crate) fn without_server(permits: u64) -> Slot {
-        Slot { permits, ..Slot::default() }
-    }
-
-    pub(crate) fn is_without_server(&self) -> bool {
-        self.until == 0
-    }
-
     /// Returns the moment at which the slot is to be claimed, if it is only a place in the queue.
     pub(crate) fn due(&self) -> Option<i64> {
         match self.status {

@@ -8,7 +8,7 @@ use crate::ranges;
 /// a few hundred runs at most.
 const TICKS_PER_WINDOW: i64 = 200;
 
-/// A placeholder for an unknown number of permits. It is large enough to fill any window, even after refunds.
+/// A placeholder for an unknown number of permits. It is large enough to fill any window, even after permits are returned.
 pub(super) const FILLS_ANY_WINDOW: u64 = 4 * ranges::LIMITER_PERMITS.max;
 
 /// The permits that count against the limit. Each is stored with its *moment*: the latest time at which it may be used.
@@ -146,8 +146,10 @@ impl Window {
         self.permits = self.runs.iter().map(|run| run.permits).sum();
     }
 
+    /// Rounds `moment` up to the precision of this window.
     pub(crate) fn round_up(&self, moment: i64) -> i64 {
-        round_up(moment, self.length)
+        let part = (self.length / TICKS_PER_WINDOW).max(1);
+        moment.saturating_add(part - 1) / part * part
     }
 
     /// Removes the permits that have left the window by `moment`.
@@ -159,12 +161,6 @@ impl Window {
             self.runs.pop_front();
         }
     }
-}
-
-/// Rounds `moment` up to a multiple of `length / TICKS_PER_WINDOW`, the precision of a window of this length.
-pub(super) fn round_up(moment: i64, length: i64) -> i64 {
-    let part = (length / TICKS_PER_WINDOW).max(1);
-    moment.saturating_add(part - 1) / part * part
 }
 
 #[cfg(test)]

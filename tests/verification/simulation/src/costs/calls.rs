@@ -83,7 +83,6 @@ fn counters_and_limits() {
     } => client.rate_limiter(key(n), 20, HOUR).check(1).await);
     row!("limiter.acquire", |client, _| => tokens(&client).acquire(100).await);
     row!("limiter.reserve", |client, _| => tokens(&client).reserve(100).await);
-    row!("limiter.refund", |client, _| after { tokens(&client).acquire(1200).await?; } => tokens(&client).refund(80).await);
     for (cost, used) in [("below", 20), ("at", 100), ("above", 120)] {
         row!("reservation.settle, {cost} the estimate", |client, n| after {
             let reservations = try_join_all((0..CALLS).map(|_| tokens(&client).reserve(100))).await?;

@@ -21,12 +21,10 @@ struct Load {
     /// The workers are spread over the clients.
     clients: usize,
     workers: usize,
-    /// A worker acquires `used + refunded` permits, works for `step`, and then refunds.
+    /// A worker takes `used + unused` permits, and works for `step`. If some are unused, it reserves and settles.
     used: u64,
-    refunded: u64,
+    unused: u64,
     step: Millis,
-    /// It reserves and settles instead.
-    settles: bool,
 }
 
 pub fn print() {
@@ -38,9 +36,8 @@ pub fn print() {
         clients: 1,
         workers: 1,
         used: 1,
-        refunded: 0,
+        unused: 0,
         step: 0,
-        settles: false,
     };
     let uneven = Load { response_delays: &[0, 0, 0, 0, 0, 0, 0, 200], ..requests };
     let tokens = Load { limit: 1000, period: 5000, burst: None, workers: 5, used: 20, step: 250, ..requests };
@@ -50,16 +47,8 @@ pub fn print() {
         ("the same, but one response in eight takes 200 ms", uneven),
         ("that link without a burst", Load { burst: None, ..uneven }),
         ("1,000 in 5 s, five workers that take 20 for 250 ms of work", tokens),
-        ("the same, but they take 100 and refund 80", Load { refunded: 80, ..tokens }),
-        ("the same, with a client for each worker", Load { refunded: 80, clients: 5, ..tokens }),
-        (
-            "five workers of one client that reserve 100 and settle at 20",
-            Load { refunded: 80, settles: true, ..tokens },
-        ),
-        (
-            "five clients that reserve 100 and settle at 20",
-            Load { refunded: 80, settles: true, clients: 5, ..tokens },
-        ),
+        ("five workers of one client that reserve 100 and settle at 20", Load { unused: 80, ..tokens }),
+        ("five clients that reserve 100 and settle at 20", Load { unused: 80, clients: 5, ..tokens }),
     ] {
         let used =
             mean(SEEDS.map(|seed| measure(Config { servers: 1, seed, ..Config::default() }, run(load))));
@@ -86,8 +75,8 @@ async fn work(limiter: &RateLimiter, load: Load) -> Result<u64> {
     let start = world::now() + load.period;
     let (counted, mut used) = (start..start + PERIODS * load.period, 0);
     while world::now() < counted.end {
-        let permits = load.used + load.refunded;
-        let reservation = match load.settles {
+        let permits = load.used + load.unused;
+        let reservation = match load.unused > 0 {
             true => Some(limiter.reserve(permits).await?),
             false => limiter.acquire(permits).await.map(|()| None)?,
         };
@@ -97,8 +86,6 @@ async fn work(limiter: &RateLimiter, load: Load) -> Result<u64> {
         world::sleep(load.step).await;
         if let Some(reservation) = reservation {
             reservation.settle(load.used).await?;
-        } else if load.refunded > 0 {
-            limiter.refund(load.refunded).await?;
         }
     }
     Ok(used)

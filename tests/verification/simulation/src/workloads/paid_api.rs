@@ -37,8 +37,6 @@ pub struct PaidApi {
     clocks: Clocks,
     limit: Limit,
     has_pauses: bool,
-    /// Callers refund permits that they never acquired, which must free nothing. Otherwise some of them acquire.
-    has_refunds: bool,
     /// The real cost of each call, up to its estimate, at the time of its grant.
     costs: Mutex<Permits>,
     /// The client and the time of each grant.
@@ -55,7 +53,6 @@ impl PaidApi {
             clocks: Clocks::of(plan),
             limit,
             has_pauses: chance(0.5),
-            has_refunds: chance(0.3),
             costs: Mutex::default(),
             grants: Mutex::default(),
             pauses: Mutex::default(),
@@ -74,9 +71,6 @@ impl PaidApi {
         let began = Moment::now();
         match fastrand::u32(..20) {
             0 if self.has_pauses => self.pause(caller, &limiter).await,
-            1..4 if self.has_refunds => {
-                value(caller.call(format!("refund {estimate}"), limiter.refund(estimate)).await, &[]);
-            }
             1..4 => {
                 let acquire =
                     waiter.call_with(format!("acquire {estimate}"), limiter.acquire(estimate), patience);

@@ -1,7 +1,5 @@
 //! The specification of a rate limiter: no window has more permits than its limit.
 
-use std::collections::BTreeMap;
-
 use zkcoord_world::Host;
 
 use super::span::Span;
@@ -12,7 +10,6 @@ const AFTER_RESET: u64 = 3000;
 #[derive(Default)]
 pub struct Permits {
     pub grants: Vec<Transfer>,
-    pub refunds: Vec<Transfer>,
     pub resets: Vec<Span>,
     /// The calls that asked for permits, whatever they got.
     pub asks: Vec<Transfer>,
@@ -38,19 +35,9 @@ impl Permits {
             {
                 return None;
             }
-            let mut by_host: BTreeMap<Host, u64> = BTreeMap::new();
             let later = self.grants[index..].iter().take_while(|grant| grant.span.began.time < until);
             let within = later.filter(|grant| grant.span.ended.time < until);
-            for grant in within.clone() {
-                *by_host.entry(grant.host).or_default() += grant.permits;
-            }
-            // A refund returns only permits of its own host.
-            for refund in &self.refunds {
-                if refund.span.began.time <= until && from <= refund.span.ended.time {
-                    by_host.entry(refund.host).and_modify(|used| *used = used.saturating_sub(refund.permits));
-                }
-            }
-            let (used, limit) = (by_host.values().sum::<u64>(), limit(from, until));
+            let (used, limit) = (within.clone().map(|grant| grant.permits).sum::<u64>(), limit(from, until));
             (used > limit).then(|| {
                 let grants: Vec<_> =
                     within.map(|g| format!("{} at {} to {}", g.permits, g.span, g.host)).collect();

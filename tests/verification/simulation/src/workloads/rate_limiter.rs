@@ -17,7 +17,6 @@ use crate::faults::Kind;
 use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, one_of};
-use crate::stored::Period;
 
 const PATH: &str = "/limits/api";
 
@@ -31,10 +30,11 @@ pub struct RateLimiters {
     /// The limit of each host, if all its handles give the same.
     deployed: Option<Mutex<BTreeMap<Host, Limit>>>,
     updates: bool,
-    refunds: bool,
     resets: bool,
     given: Mutex<Limits>,
     permits: Mutex<Permits>,
+    /// The grants through the handles of each of `limits`.
+    own_grants: Mutex<Vec<(Limit, Transfer)>>,
 }
 
 impl Limit {
@@ -63,28 +63,25 @@ impl RateLimiters {
             limits,
             deployed: chance(0.67).then(Mutex::default),
             updates: chance(0.33),
-            refunds: chance(0.33),
             resets: chance(0.2),
-            given: Mutex::new(Limits {
-                margin: Clocks::of(plan).error(plan.duration) + 2 * plan.round_trip(),
-                ..Limits::default()
-            }),
+            given: Mutex::default(),
+            own_grants: Mutex::default(),
             permits: Mutex::default(),
         }
     }
 
-    fn in_force(&self, caller: &Caller, from: u64, until: u64) -> Vec<Limit> {
-        let nodes = Period::since(caller, until).nodes(PATH);
-        self.given.lock().in_force(from, until, nodes.first().map(|node| node.created.time))
+    /// Returns whether the limits differ in more than their permits, so that the node may combine them into another.
+    fn may_combine(&self) -> bool {
+        self.limits
+            .windows(2)
+            .any(|pair| pair[0].per != pair[1].per || pair[0].burst.or(pair[1].burst).is_some())
     }
 
     async fn any_call(&self, caller: &Caller) {
         let any = one_of(&self.limits);
-        let (limit, connected) = match &self.deployed {
-            Some(hosts) => (*hosts.lock().entry(caller.host).or_insert(any), caller.connected),
-            None => (any, Span { ended: Moment::NEVER, ..caller.connected }),
-        };
-        self.given.lock().offer(caller.host, limit, connected);
+        let limit =
+            self.deployed.as_ref().map_or(any, |hosts| *hosts.lock().entry(caller.host).or_insert(any));
+        self.given.lock().offer(limit, world::now());
         let choice = if chance(0.25) {
             one_of(&[OnUnreachable::Allow, OnUnreachable::Deny])
         } else {
@@ -93,14 +90,16 @@ impl RateLimiters {
         let limiter = limit.limiter(caller, PATH).on_unreachable(choice);
         let permits = if chance(0.5) { 1 } else { fastrand::u64(1..=limit.at_once()) };
         let may_be_too_many = self.limits.iter().any(|limit| limit.permits.min(limit.at_once()) < permits);
-        let expected: &[_] = if may_be_too_many { &[ErrorCode::InvalidArgument] } else { &[] };
+        // Clients that each keep to their own numbers make no invalid call, whatever the others give.
+        let may_be_invalid =
+            (self.updates || self.deployed.is_none()) && (may_be_too_many || self.may_combine());
+        let expected: &[_] = if may_be_invalid { &[ErrorCode::InvalidArgument] } else { &[] };
         let (what, began) =
             (|call| format!("{call} {permits} of {}, {choice:?}", limit.permits), Moment::now());
         let (kind, trying) = (fastrand::u32(..20), caller.trying());
         match kind {
             0 if self.updates && chance(0.33) => return self.update(caller, &limiter).await,
             0 if self.resets && chance(0.33) => return self.reset(caller, &limiter).await,
-            1 | 2 if self.refunds => return self.refund(caller, &limiter, permits).await,
             _ => {}
         }
         let ask = self.permits.lock().asks.len();
@@ -112,7 +111,7 @@ impl RateLimiters {
                     if is_peek { ("peek", limiter.peek(permits)) } else { ("check", limiter.check(permits)) };
                 let decision = value(trying.call(what(call), op).await, expected);
                 decision
-                    .inspect(|decision| self.check(caller, *decision, began, choice))
+                    .inspect(|decision| self.check(*decision, began, choice))
                     .map(|decision| decision.allowed)
             }
             9..12 => value(trying.call(what("try"), limiter.try_acquire(permits)).await, expected),
@@ -136,27 +135,15 @@ impl RateLimiters {
             self.check_refusal(caller, permits, began);
         }
         if is_allowed == Some(true) && !is_peek && choice != OnUnreachable::Allow {
-            if caller.is_calm_since(caller.connected.began.time) {
-                self.given.lock().offer(caller.host, limit, connected).confirmed.push(Span::since(began));
-            }
-
             // The permits were granted just now, or before a pause of the host.
             let mut span = Span::since(began);
             if caller.host.has_run_since(span.ended.time.saturating_sub(2)) {
                 span.began = span.ended;
             }
-            self.permits.lock().grants.push(Transfer { host: caller.host, permits, span });
+            let grant = Transfer { host: caller.host, permits, span };
+            self.permits.lock().grants.push(grant);
+            self.own_grants.lock().push((limit, grant));
         }
-    }
-
-    async fn refund(&self, caller: &Caller, limiter: &RateLimiter, permits: u64) {
-        let mut refund = Transfer { host: caller.host, permits, span: Span::begin() };
-        let index = self.permits.lock().refunds.len();
-        self.permits.lock().refunds.push(refund);
-        let outcome = caller.call(format!("refund {permits}"), limiter.refund(permits)).await;
-        refund.span.end(&outcome);
-        self.permits.lock().refunds[index] = refund;
-        value(outcome, &[ErrorCode::Indeterminate]);
     }
 
     async fn reset(&self, caller: &Caller, limiter: &RateLimiter) {
@@ -173,7 +160,11 @@ impl RateLimiters {
         let (per, burst) =
             (limit.filter(|_| chance(0.5)).map(|l| millis(l.per)), limit.and_then(|l| l.burst));
         // Without a burst, the update keeps that of any other limit.
-        let kept = self.limits.iter().filter_map(|limit| limit.burst).max();
+        let kept = self
+            .limits
+            .iter()
+            .filter_map(|limit| limit.burst.or(self.may_combine().then_some(limit.permits)))
+            .max();
         let updated = limit.map(|limit| Limit { burst: burst.or(kept), ..limit });
         let (mut span, index) = (Span::begin(), self.given.lock().updates.len());
         self.given.lock().updates.push((span, updated));
@@ -184,7 +175,7 @@ impl RateLimiters {
         value(outcome, &[ErrorCode::Indeterminate]);
     }
 
-    fn check(&self, caller: &Caller, decision: Decision, began: Moment, choice: OnUnreachable) {
+    fn check(&self, decision: Decision, began: Moment, choice: OnUnreachable) {
         let most = self.limits.iter().map(|limit| limit.window().0).max();
         check!(
             DecisionIsConsistent,
@@ -197,13 +188,35 @@ impl RateLimiters {
         let limits = if decision.degraded {
             self.limits.clone()
         } else {
-            self.in_force(caller, began.time, world::now())
+            self.given.lock().in_force(began.time, world::now())
         };
         check!(
             DecisionNamesTheLimitInForce,
-            limits.iter().any(|limit| limit.permits == decision.limit),
+            self.may_combine() || limits.iter().any(|limit| limit.permits == decision.limit),
             "{decision:?}, not one of {limits:?}"
         );
+    }
+
+    /// Checks that the handles with one limit together keep it, whatever the others give. An update overrides them, and a shorter
+    /// window drops permits that only some clients have seen.
+    fn check_own_limits(&self) {
+        for limit in self.limits.iter().filter(|_| !self.updates) {
+            let (most, window) = limit.window();
+            if self.limits.iter().any(|other| other.window().1 < window) {
+                continue;
+            }
+            let own = self
+                .own_grants
+                .lock()
+                .iter()
+                .filter(|(own, _)| own == limit)
+                .map(|(_, grant)| *grant)
+                .collect();
+            let mut own =
+                Permits { grants: own, resets: self.permits.lock().resets.clone(), asks: Vec::new() };
+            let excess = own.excess(window.saturating_sub(self.clocks.error(window)), |_, _| most);
+            check!(OwnLimitIsKept, excess.is_none(), "{limit:?}: {excess:?}");
+        }
     }
 
     /// Checks that other calls explain a refusal. Clients prefetch and waiters reserve, so they count twice.
@@ -281,13 +294,20 @@ impl Workload for RateLimiters {
             let window = |limit: &Limit| if self.limits.len() == 1 { limit.window().1 } else { limit.per };
             let shortest = self.limits.iter().map(window).min().unwrap_or(0);
             let limit = |from, until| {
-                self.in_force(caller, from, until).iter().map(|limit| limit.window().0).max().unwrap_or(0)
+                self.given
+                    .lock()
+                    .in_force(from, until)
+                    .iter()
+                    .map(|limit| limit.window().0)
+                    .max()
+                    .unwrap_or(0)
             };
             let length = shortest.saturating_sub(self.clocks.error(shortest));
             if length > 0 {
                 let excess = self.permits.lock().excess(length, limit);
                 check!(LimitIsKept, excess.is_none(), "{excess:?}");
             }
+            self.check_own_limits();
             if let [limit] = self.limits[..] {
                 // Slots shrink only with further responses, however long after a fault those come.
                 let follows_fault = |time| outages::overlap(0, time);

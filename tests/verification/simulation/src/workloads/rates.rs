@@ -1,4 +1,4 @@
-//! Workers that always wait for permits get most of the limit and no more, also over an uneven link and with refunds.
+//! Workers that always wait for permits get most of the limit and no more, also over an uneven link and with settlements.
 
 use futures_util::future::join_all;
 use zkcoord::RateLimiter;
@@ -24,19 +24,19 @@ struct Load {
     /// The delay of every eighth response.
     delay: Millis,
     workers: usize,
-    /// A worker acquires `used + refunded` permits, works for a 25th of the period, and then refunds.
+    /// A worker acquires `used` permits. With `unused`, it reserves both, works for a 25th of the period, and settles.
     used: u64,
-    refunded: u64,
+    unused: u64,
 }
 
 impl Load {
     fn random() -> Load {
         if chance(0.5) {
             let limit = Limit { permits: 100, per: 1000, burst: one_of(&[None, Some(10), Some(25)]) };
-            Load { limit, delay: one_of(&[0, 100, 200]), workers: one_of(&[1, 4]), used: 1, refunded: 0 }
+            Load { limit, delay: one_of(&[0, 100, 200]), workers: one_of(&[1, 4]), used: 1, unused: 0 }
         } else {
             let limit = Limit { permits: 1000, per: one_of(&[5000, 20_000]), burst: None };
-            Load { limit, delay: 0, workers: one_of(&[5, 12]), used: 20, refunded: one_of(&[20, 80]) }
+            Load { limit, delay: 0, workers: one_of(&[5, 12]), used: 20, unused: one_of(&[20, 80]) }
         }
     }
 
@@ -44,12 +44,15 @@ impl Load {
     async fn work(&self, caller: &Caller, limiter: &RateLimiter, end: Millis) -> Vec<Millis> {
         let mut grants = Vec::new();
         while world::now() < end {
-            caller.expect("acquire", limiter.acquire(self.used + self.refunded)).await;
-            grants.push(world::now());
-            if self.refunded > 0 {
-                sleep(self.limit.per / 25).await;
-                caller.expect("refund", limiter.refund(self.refunded)).await;
+            if self.unused == 0 {
+                caller.expect("acquire", limiter.acquire(self.used)).await;
+                grants.push(world::now());
+                continue;
             }
+            let reservation = caller.expect("reserve", limiter.reserve(self.used + self.unused)).await;
+            grants.push(world::now());
+            sleep(self.limit.per / 25).await;
+            caller.expect("settle", reservation.settle(self.used)).await;
         }
         grants
     }

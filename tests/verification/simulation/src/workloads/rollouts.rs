@@ -1,4 +1,4 @@
-//! Canaries, deploys and rollbacks of a limit: the limit in force is that of the newest program that still asks for permits.
+//! Canaries, deploys and rollbacks of a limit: the limit in force is the strictest of the programs that still ask for permits.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -71,12 +71,16 @@ pub async fn check(caller: &Caller) {
             let permits = one_of(&Vec::from_iter([1, 3, 20, 1000].into_iter().filter(is_unused)));
             programs.push(Program::start(caller, permits, per).await);
         }
-        let wanted = programs.last().map(|newest| newest.permits);
+        let wanted = programs.iter().map(|program| program.permits).min();
         // A long stage shows that an offer stays while it is made, even if every call is refused.
         for _ in 0..one_of(&[1, 5]) {
             sleep(ROUND).await;
             let decision = caller.expect("check", script.check(1)).await;
-            check!(NewestLiveLimitIsInForce, Some(decision.limit) == wanted, "{decision:?}, not {wanted:?}");
+            check!(
+                StrictestLiveLimitIsInForce,
+                Some(decision.limit) == wanted,
+                "{decision:?}, not {wanted:?}"
+            );
         }
     }
     programs.into_iter().for_each(Program::remove);

@@ -69,7 +69,8 @@ impl Scheduler {
         Some(Request {
             command: Command::Reserve,
             offer: self.offer,
-            is_offered: self.has_offered,
+            role: self.role,
+            history: self.history.clone(),
             usages: self.permit_cache.take_report(&self.limit),
             claims,
             demands,

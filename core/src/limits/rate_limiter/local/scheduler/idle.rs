@@ -1,10 +1,10 @@
 //! The state that a client remembers about an idle limiter, until its permits have left the window.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use super::Scheduler;
-use crate::limits::rate_limiter::local::permit_cache::PermitCache;
-use crate::limits::rate_limiter::shared::{Offer, Slot};
+use super::{CallLimits, Scheduler};
+use crate::limits::rate_limiter::shared::{History, Offer, Role};
 use crate::util::time::Instant;
 
 /// The part of a scheduler that the outcome of later calls depends on.
@@ -12,9 +12,8 @@ use crate::util::time::Instant;
 pub(in crate::limits::rate_limiter) struct IdleState {
     /// The client's offer, kept so that a handle with another limit is recognized as replacing it.
     offer: Offer,
-    has_offered: bool,
-    /// The permits that may be refunded.
-    used: Vec<Slot>,
+    call_limits: CallLimits,
+    history: Option<Arc<History>>,
     /// When the last permit leaves the window. This state can then be dropped.
     pub(in crate::limits::rate_limiter) until: Instant,
 }
@@ -22,21 +21,19 @@ pub(in crate::limits::rate_limiter) struct IdleState {
 impl Scheduler {
     /// Returns the state to remember if this scheduler is dropped at `instant`, or `None` if later calls would not need any.
     pub(in crate::limits::rate_limiter) fn idle_state(&self, instant: Instant) -> Option<IdleState> {
-        let (offer, has_offered, used) = (self.offer, self.has_offered, self.permit_cache.used());
-        if !has_offered && used.is_empty() {
-            return None;
-        }
-        let (since, left) = match self.last_known.as_ref().zip(self.clock) {
-            Some(((node, _), (leader, at))) => (at, node.idle_from()?.saturating_sub(leader.latest)),
+        let offer = self.offer()?;
+        let (since, left) = match self.history.as_ref().zip(self.clock) {
+            Some((history, (leader, at))) => (at, history.expiry().saturating_sub(leader.latest)),
             None => (instant, self.limit.length()),
         };
         let until = since.checked_add(Duration::from_micros(left.try_into().ok()?))?;
-        (until > instant).then_some(IdleState { offer, has_offered, used, until })
+        let (call_limits, history) = (self.call_limits.without_tickets(), self.history.clone());
+        (until > instant).then_some(IdleState { offer, call_limits, history, until })
     }
 
     pub(in crate::limits::rate_limiter) fn resumed(
-        IdleState { offer, has_offered, used, .. }: IdleState,
+        IdleState { offer, call_limits, history, .. }: IdleState,
     ) -> Scheduler {
-        Scheduler { has_offered, permit_cache: PermitCache::with_used(used), ..Scheduler::new(offer) }
+        Scheduler { role: Role::Own, call_limits, history, ..Scheduler::new(offer) }
     }
 }

@@ -1,21 +1,20 @@
 //! What a scheduler does with the last known state of the node.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::{MAX_STATE_AGE_TO_REFUSE, Now, Scheduler, Waiter};
 use crate::limits::rate_limiter::decision::{Decision, MIN_RETRY};
 use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
 use crate::limits::rate_limiter::local::permit_cache::PermitCache;
-use crate::limits::rate_limiter::shared::{
-    Command, MAX_STATE_AGE_TO_GRANT, Request, Reservations, Usage, micros,
-};
+use crate::limits::rate_limiter::shared::{History, MAX_STATE_AGE_TO_GRANT, Reservations, micros};
 use crate::session::LeaderTimeRange;
 use crate::util::time::Instant;
 
 impl Scheduler {
     /// Stores the state that the node had at the time `decided`. Drops the cached permits that it voids, and fails the waiters
-    /// that ask for more than its burst.
+    /// that ask for more than the burst.
     pub(in crate::limits::rate_limiter) fn update_state(
         &mut self,
         reservations: Reservations,
@@ -27,7 +26,10 @@ impl Scheduler {
         let (reservations, decided) = newer.unwrap_or((reservations, decided));
         self.set_limit(reservations.limit().unwrap_or(self.limit));
         self.permit_cache.remove_obsolete(&reservations);
-        let max = self.limit.burst;
+        if !self.history.as_ref().is_some_and(|history| history.outlasts(&reservations)) {
+            self.history = History::of(&reservations, decided).map(Arc::new);
+        }
+        let max = self.max_at_once(&reservations);
         if self.waiters.iter().any(|waiter| waiter.permits > max) {
             let (failed, kept) = self.waiters.drain(..).partition(|waiter| waiter.permits > max);
             self.waiters = kept;
@@ -77,25 +79,7 @@ impl Scheduler {
         self.clock = Some((leader, instant));
     }
 
-    /// Takes back up to `permits` used permits. Returns the request that reports them, or `None` if the node has counted none of
-    /// them.
-    pub(in crate::limits::rate_limiter) fn refund(&mut self, permits: u64) -> Option<Request> {
-        let usages = self.permit_cache.take_used(permits);
-        let is_known = usages.iter().any(|usage| !usage.slot.is_without_server());
-        is_known.then(|| Request { usages, ..Request::new(Command::Report, self.offer) })
-    }
-
-    /// Notes that a caller was granted permits without a server.
-    pub(in crate::limits::rate_limiter) fn note_without_server(&mut self, permits: u64) {
-        self.permit_cache.note_without_server(permits);
-    }
-
-    /// Undoes a [`refund`](Scheduler::refund) whose request was not applied.
-    pub(in crate::limits::rate_limiter) fn undo_refund(&mut self, usages: Vec<Usage>) {
-        self.permit_cache.put_back_used(usages);
-    }
-
-    /// Discards the reserved slots if a new request would serve the first waiter immediately, as after a reset or a refund. The
+    /// Discards the reserved slots if a new request would serve the first waiter immediately, as after a reset or a settlement. The
     /// next step then sends that request.
     pub(in crate::limits::rate_limiter) fn reschedule_waiters(&mut self, now: Now) {
         self.poll_if_near(now);
@@ -153,7 +137,7 @@ impl Scheduler {
             // the refusal, but the numbers must not contradict it.
             false => (
                 self.limit.burst.min(permits - 1),
-                after(known.free_from(permits.saturating_sub(held))).max(MIN_RETRY),
+                after(known.free_from(permits.min(self.limit.burst).saturating_sub(held))).max(MIN_RETRY),
             ),
         };
         Decision {

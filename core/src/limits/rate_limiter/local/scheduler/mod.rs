@@ -13,9 +13,11 @@ mod asking;
 mod deferral;
 mod idle;
 mod known;
+mod offering;
 mod settling;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 use super::caller::{Caller, Verdict};
@@ -23,13 +25,15 @@ use super::permit_cache::PermitCache;
 use super::prefetch::Prefetch;
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::rate_limiter::shared::{
-    LONGEST_SLOT, Limit, MAX_PERMITS, Offer, Request, RequestOutcome, Reservations, Slot, WaitLimit, micros,
+    History, LONGEST_SLOT, Limit, MAX_PERMITS, Offer, Request, RequestOutcome, Reservations, Role, Slot,
+    WaitLimit, micros,
 };
 use crate::session::LeaderTimeRange;
-use crate::util::time::{BootInstant, Instant};
+use crate::util::time::Instant;
 
 use deferral::Deferral;
 pub(super) use idle::IdleState;
+use offering::CallLimits;
 
 /// How long the last known state of the node is trusted to refuse callers. It can become wrong if another client returns permits
 /// or changes the limit, or the node is deleted.
@@ -77,10 +81,12 @@ pub(super) enum Wake {
 
 #[derive(Debug)]
 pub(super) struct Scheduler {
-    /// The limit that this client proposes to the node. A newer client or an update may have put another limit in force.
+    /// The limit that this client proposes to the node. Another client or an update may have put another limit in force.
     offer: Offer,
-    /// `true` once a handle with a limit of its own has asked for permits. Until then, `offer` is only a fallback.
-    has_offered: bool,
+    /// `Own` once a handle with numbers of its own has asked for permits.
+    role: Role,
+    call_limits: CallLimits,
+    history: Option<Arc<History>>,
     /// The limit in force, as far as it is known.
     limit: Limit,
     waiters: VecDeque<Waiter>,
@@ -114,7 +120,9 @@ impl Scheduler {
         let limit = offer.limit;
         Scheduler {
             offer,
-            has_offered: false,
+            role: Role::Fallback,
+            call_limits: CallLimits::default(),
+            history: None,
             prefetch: new_prefetch(&limit),
             limit,
             waiters: VecDeque::new(),
@@ -142,44 +150,14 @@ impl Scheduler {
         self.request_started
     }
 
-    /// Returns the offer of this client, if a caller has asked for permits.
-    pub(super) fn offer(&self) -> Option<Offer> {
-        self.has_offered.then_some(self.offer)
-    }
-
     /// Fails with `INVALID_ARGUMENT` if `permits` is known to exceed the burst, or with `CLOSED` if the client is closing.
     pub(super) fn check_permits(&self, permits: u64, instant: Instant) -> Result<()> {
         if self.is_closing {
             return Err(Error::closed());
         }
         // Enforce the burst only if the node was read just now, because an update may have raised it.
-        let max = if self.known_state(instant).is_some() { self.limit.burst } else { MAX_PERMITS };
+        let max = self.known_state(instant).map_or(MAX_PERMITS, |node| self.max_at_once(node));
         if permits > max { Err(self.too_many_permits_error(permits, max)) } else { Ok(()) }
-    }
-
-    /// Sets the limit that this client offers to the node. If the client offered a different limit before, returns that limit and
-    /// sets the offer's timestamp to `now`.
-    pub(super) fn set_offer(&mut self, limit: Limit, now: BootInstant) -> Option<Limit> {
-        let before = self.offer().map(|offer| offer.limit);
-        if before == Some(limit) {
-            return None;
-        }
-        if before.is_none() && self.last_known.is_none() {
-            self.set_limit(limit);
-        }
-        let replaced = before.filter(|before| !before.is_same(&limit));
-        self.offer = Offer { limit, made: if replaced.is_some() { now } else { self.offer.made } };
-        self.has_offered = true;
-        // Forget the node's state, because only the next response shows whether the new offer is in force.
-        self.last_known = None;
-        replaced
-    }
-
-    /// Sets the limit to use if the node has none. Does nothing if this client already offers a limit of its own.
-    pub(super) fn set_fallback(&mut self, limit: Limit) {
-        if !self.has_offered {
-            self.offer.limit = limit;
-        }
     }
 
     fn set_limit(&mut self, limit: Limit) {
@@ -210,6 +188,7 @@ impl Scheduler {
             let spare = if self.waiters.is_empty() { self.permit_cache.permits() } else { 0 };
             let free_from = self
                 .known_state(instant)
+                .filter(|_| permits <= self.limit.burst)
                 .map(|reservations| reservations.free_from(permits.saturating_sub(spare)));
             free_from.is_some_and(|free_from| wait_limit.is_over_at(free_from, now, instant))
         };
@@ -294,7 +273,14 @@ impl Scheduler {
             Ok(reservation) => {
                 let RequestOutcome { slots, refused, deferred, reservations, decided, .. } = reservation;
                 self.served = Some(decided).filter(|_| !slots.is_empty()).or(self.served);
+                // The offer may have become stricter while the request was in flight.
+                let limits = reservations.limit().zip(self.own_limit(&reservations));
+                let is_too_loose =
+                    !slots.is_empty() && limits.is_some_and(|(limit, own)| !limit.is_within(&own));
                 slots.into_iter().for_each(|slot| self.permit_cache.insert(slot));
+                if is_too_loose {
+                    self.permit_cache.discard_all();
+                }
                 self.update_state(reservations, decided, &mut verdicts);
                 self.refuse(|waiter| refused.binary_search(&waiter.ticket).is_ok(), &mut verdicts);
                 if let Some(deferred) = deferred {
@@ -379,10 +365,8 @@ impl Scheduler {
     /// Returns the error of a call for more permits than may ever be used at once.
     fn too_many_permits_error(&self, permits: u64, max: u64) -> Error {
         let own = self.offer.limit.burst;
-        let problem = match self.has_offered && permits <= own {
-            true => format!(
-                "more than the limit in force, {max}; a newer client or an update has changed it from {own}"
-            ),
+        let problem = match self.role == Role::Own && permits <= own {
+            true => format!("more than the limit in force, {max}; an update has changed it from {own}"),
             false => format!("must be from 1 to {max}"),
         };
         Error::invalid_argument("permits", permits, problem)

@@ -2,7 +2,7 @@
 
 use super::Scheduler;
 use crate::limits::rate_limiter::local::caller::{Caller, Grant, Verdict};
-use crate::limits::rate_limiter::shared::{Command, Request, Slot, Usage};
+use crate::limits::rate_limiter::shared::{Command, Offer, Request, Slot, Usage};
 use crate::session::LeaderTimeRange;
 
 impl Scheduler {
@@ -28,7 +28,9 @@ impl Scheduler {
         used: u64,
     ) -> Option<Request> {
         if used > reserved {
-            return Some(Request::new(Command::Charge(used - reserved), self.offer));
+            // If the node has expired, it gets its last limit back, unless this client has one of its own.
+            let offer = self.offer().unwrap_or(Offer { limit: self.limit, ..self.offer });
+            return Some(Request::new(Command::Charge(used - reserved), offer));
         }
         // Return no permits if the servers have rolled back since the grant, because its slots may now count other callers'
         // permits.

@@ -5,6 +5,7 @@ use tokio::sync::oneshot;
 use super::*;
 use crate::error::Error;
 use crate::limits::rate_limiter::shared::Command;
+use crate::util::time::BootInstant;
 
 const MS: i64 = 1000;
 const START: i64 = 1_700_000_000_000 * MS;
@@ -366,7 +367,8 @@ fn a_slot_is_void_after_a_limit_was_changed_and_changed_back() {
         for (permits, millis) in [(2, 1), (1, 2)] {
             own.now = START + millis * MS;
             own.scheduler = Scheduler::new(Offer { limit: limit(permits), made: boot_time(own.now) });
-            own.scheduler.set_offer(limit(permits), boot_time(own.now));
+            own.scheduler.note_call(limit(permits), Role::Own).unwrap();
+            own.scheduler.update_offer(BootInstant::now);
             own.call(2, WaitLimit::None);
         }
         own.call(1, WaitLimit::Endless)

@@ -71,7 +71,7 @@ fn hourly(permits: u64) -> Limit {
 }
 
 #[test]
-fn the_limit_of_the_newest_client_applies_unless_an_update_has_set_another() {
+fn the_strictest_live_limit_applies_unless_an_update_has_set_another() {
     let mut node = Node::new();
     let offered = |node: &mut Node, permits, age: i64| {
         let made = BootInstant::from_micros(boot().as_micros() - age * SECOND);
@@ -82,9 +82,13 @@ fn the_limit_of_the_newest_client_applies_unless_an_update_has_set_another() {
     assert_eq!(offered(&mut node, 50, 10), (50, true));
     assert_eq!(offered(&mut node, 100, 60), (50, true), "an old process");
     assert_eq!(offered(&mut node, 100, 5), (100, true), "a rollback");
-    assert_eq!(offered(&mut node, 50, 10), (100, true));
+    assert_eq!(offered(&mut node, 50, 10), (50, true), "a process that is not rolled back yet");
+    assert_eq!(offered(&mut node, 100, 5), (50, true));
+    node.now += 20 * SECOND;
+    assert_eq!(offered(&mut node, 100, 25), (100, true), "that process is gone");
     node.update(Some(70.0), None, None);
     assert_eq!(offered(&mut node, 100, 60), (70, false), "the node is kept");
+    node.now += SECOND;
     assert_eq!(offered(&mut node, 50, 0), (70, false), "a new program");
     node.update(None, None, None);
     assert_eq!(node.described(), "50 per 3600s");
@@ -103,13 +107,32 @@ fn an_offer_stays_while_it_is_made_and_lapses_afterwards() {
         };
         for _ in 0..5 {
             node.take(hourly(canary), 1);
-            assert_eq!([(); 19].map(|()| stable(&mut node)), [canary; 19]);
+            assert_eq!([(); 19].map(|()| stable(&mut node)), [canary.min(10); 19]);
         }
         assert_eq!(stable(&mut node), 10);
         node.update(Some(7.0), None, None);
         node.now += HOUR;
         assert_eq!(stable(&mut node), 7, "an update does not lapse");
     }
+}
+
+#[test]
+fn two_limits_of_which_neither_is_stricter_are_both_kept_without_further_changes() {
+    let (mut node, by_minute, by_second) = (Node::new(), limit(100, 60_000, 100), limit(10, 1000, 10));
+    let older = |permits| Request {
+        offer: Offer { limit: by_minute, made: BootInstant::BOOT },
+        ..request(&[permits], 20_000)
+    };
+    node.take(by_second, 1);
+    node.send(&older(1));
+    assert_eq!(node.described(), "100 per 60s, burst 10");
+    let epoch = node.reservations.epoch();
+    for limit in [by_second, by_minute, by_second] {
+        node.now += SECOND;
+        node.send(&Request { offer: Offer { limit, made: BootInstant::BOOT }, ..request(&[1], 20_000) });
+    }
+    assert_eq!(node.reservations.epoch(), epoch);
+    assert_eq!(node.send(&older(11)).refused, [], "a call beyond the common burst");
 }
 
 #[test]
@@ -129,7 +152,7 @@ fn a_limit_that_is_lowered_and_raised_has_exactly_the_permits_left_that_were_not
 fn permits_whose_number_an_earlier_release_did_not_store_fill_a_raised_limit() {
     let text = format!(
         "zkcoord rate limiter 1: 1 permits per 3600000000 us, burst 1\nat most 1 in 3600000000 us: {}*0 +0*2\n",
-        hourly(1).rounded(START)
+        hourly(1).windows()[0].round_up(START)
     );
     let mut node = Node { reservations: LimiterNode.decode("/limit", text.as_bytes()).unwrap(), now: START };
     assert_eq!(node.take(hourly(100), 100), 0);
@@ -213,7 +236,7 @@ fn an_update_takes_the_values_that_a_new_limiter_takes() {
 }
 
 #[test]
-fn a_refund_of_permits_from_before_a_reset_frees_no_others() {
+fn permits_from_before_a_reset_free_no_others() {
     let mut node = Node::new();
     let before = node.ask(hourly(5), 5, WaitLimit::None)[0];
     node.send(&tool(Command::Reset));
@@ -272,16 +295,16 @@ impl Client {
         let gives_up = rng.u8(..10) == 0;
         let mut unused: Vec<_> = self.slots.extract_if(.., |slot| gives_up || slot.until < now).collect();
         while rng.u8(..6) == 0
-            && let Some((refunded, _)) = self.used.pop()
+            && let Some((settled, _)) = self.used.pop()
         {
-            unused.push(refunded);
+            unused.push(settled);
         }
         asked.usages = unused.into_iter().map(|slot| Usage { slot, until: None }).collect();
         asked
     }
 }
 
-/// Clients come and go with limits for the same period, wait, give up and refund, while a tool updates and resets the limiter.
+/// Clients come and go with limits for the same period, wait, give up and settle, while a tool updates and resets the limiter.
 #[test]
 fn no_window_has_more_permits_than_the_highest_limit_in_force_during_it() {
     let mut all_used = 0;

@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use super::Reservations;
+use super::{Reservations, no_limit};
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::rate_limiter::shared::configuration::LIMIT_CHANGE_GRACE;
 use crate::limits::rate_limiter::shared::limit::Limit;
@@ -32,10 +32,10 @@ impl Reservations {
         fallback: Option<Limit>,
         now: LeaderTimeRange,
     ) -> Result<()> {
-        if !self.has_limit() {
-            self.offer_at(fallback.ok_or_else(no_limit)?, 0, now);
+        if !self.has_complete_limit() {
+            self.offer_at(fallback.ok_or_else(|| no_limit("pause"))?, 0, now);
         }
-        let Some(configuration) = &mut self.configuration else { return Err(no_limit()) };
+        let Some(configuration) = &mut self.configuration else { return Err(no_limit("pause")) };
         let end = now.latest.saturating_add(micros(duration));
         if end <= configuration.in_force.length() {
             let problem =
@@ -76,10 +76,4 @@ impl Reservations {
         window.add(window.max(), pause.moment.min(now.latest));
         (end > now.earliest).then_some(end)
     }
-}
-
-fn no_limit() -> Error {
-    let problem =
-        "cannot pause a rate limiter that has no stored limit; make the limiter with its permits and period";
-    Error::new(ErrorCode::InvalidArgument, problem)
 }

@@ -1,0 +1,92 @@
+//! The limit that a client offers to the node, if its handles of one path have different numbers.
+//!
+//! The waiters of a client share its permits, so the offer must suit them all. It is the strictest among the limit of the last call
+//! and those of the callers that still wait.
+
+use std::ops::Range;
+
+use super::Scheduler;
+use crate::error::Result;
+use crate::limits::rate_limiter::local::alternation::Alternation;
+use crate::limits::rate_limiter::shared::{Limit, Offer, Reservations, Role};
+use crate::util::time::BootInstant;
+
+/// The limits of the calls that had numbers of their own.
+#[derive(Clone, Debug, Default)]
+pub(super) struct CallLimits {
+    /// The limit of the last call, and the first ticket that was issued under it.
+    last: Option<(Limit, u64)>,
+    /// Earlier limits whose callers may still wait, with their tickets.
+    earlier: Vec<(Limit, Range<u64>)>,
+    alternation: Alternation,
+}
+
+impl CallLimits {
+    /// Returns these limits for a scheduler that has issued no tickets.
+    pub(super) fn without_tickets(&self) -> CallLimits {
+        CallLimits { last: self.last.map(|(limit, _)| (limit, 0)), earlier: Vec::new(), ..*self }
+    }
+}
+
+impl Scheduler {
+    /// Returns the offer of this client, if a handle with numbers of its own has asked for permits.
+    pub(in crate::limits::rate_limiter) fn offer(&self) -> Option<Offer> {
+        (self.role == Role::Own).then_some(self.offer)
+    }
+
+    /// Notes the numbers of a call for permits.
+    ///
+    /// # Errors
+    /// `INVALID_ARGUMENT` if the client keeps alternating between two periods.
+    pub(in crate::limits::rate_limiter) fn note_call(&mut self, limit: Limit, role: Role) -> Result<()> {
+        if role != Role::Own {
+            if self.role != Role::Own {
+                (self.offer.limit, self.role) = (limit, role);
+            }
+            return Ok(());
+        }
+        let calls = &mut self.call_limits;
+        let (last, first) = *calls.last.get_or_insert((limit, self.next_ticket));
+        if last != limit {
+            calls.earlier.push((last, first..self.next_ticket));
+            calls.last = Some((limit, self.next_ticket));
+        }
+        calls.alternation.note(last, limit)
+    }
+
+    /// Adapts the offer to the calls. A change of the limit counts as made `now`.
+    pub(in crate::limits::rate_limiter) fn update_offer(&mut self, now: impl FnOnce() -> BootInstant) {
+        let Some((last, _)) = self.call_limits.last else { return };
+        self.call_limits.earlier.retain(|(_, tickets)| {
+            let first = self.waiters.partition_point(|waiter| waiter.ticket < tickets.start);
+            self.waiters.get(first).is_some_and(|waiter| tickets.contains(&waiter.ticket))
+        });
+        let limit =
+            self.call_limits.earlier.iter().fold(last, |limit, (earlier, _)| limit.stricter(*earlier));
+        let before = self.offer().map(|offer| offer.limit);
+        if before == Some(limit) {
+            return;
+        }
+        if before.is_none() && self.last_known.is_none() {
+            self.set_limit(limit);
+        }
+        if !before.is_some_and(|before| before.is_within(&limit)) {
+            self.permit_cache.discard_all();
+        }
+        let is_replaced = before.is_some_and(|before| !before.is_same(&limit));
+        self.offer = Offer { limit, made: if is_replaced { now() } else { self.offer.made } };
+        self.role = Role::Own;
+        // Forget the node's state, because only the next response shows whether the new offer is in force.
+        self.last_known = None;
+    }
+
+    /// Returns the limit that this client's grants must keep in a node with this state, besides the one in force.
+    pub(super) fn own_limit(&self, node: &Reservations) -> Option<Limit> {
+        self.offer().map(|offer| offer.limit).filter(|_| !node.is_updated())
+    }
+
+    /// Returns the most permits that one call may take from a node with this state.
+    pub(super) fn max_at_once(&self, node: &Reservations) -> u64 {
+        self.own_limit(node).unwrap_or(self.limit).burst
+    }
+}
