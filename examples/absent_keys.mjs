@@ -23,7 +23,7 @@ try {
   const users = client.missGuard('/examples/absent-users', { threshold: 2, window: 60_000, hold: 30_000 })
   const id = randomUUID()
 
-  // A program with a cache asks it first, and puts the users that are found into it.
+  // A program with a cache asks it first. Its loader asks it again, and fills it before it returns.
   for (let n = 0; n < 100; n++) {
     const user = await users.load(id, findUser, { timeout: 10_000 })
     if (user !== null) throw new Error('there is no such user')

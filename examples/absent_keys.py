@@ -10,24 +10,25 @@ hosts = os.environ.get("ZKCOORD_HOSTS", "localhost:2181")
 database = sqlite3.connect(":memory:")
 database.execute("create table users (name text primary key, mail text not null)")
 database.execute("insert into users values ('ada', 'ada@example.org')")
-cache: dict[str, str] = {}
+cache: dict[str, str] = {}  # stands for one that all processes share, such as Redis
 
 
-def query(name: str) -> str | None:
-    """Asks the database, which is slow. In all processes together, one at a time asks for a name."""
-    print(f"  the database is asked for {name}")
-    found = database.execute("select mail from users where name = ?", (name,)).fetchone()
-    return None if found is None else found[0]
+def load_mail(name: str) -> str | None:
+    """Asks the database and fills the cache, unless another caller has done that while this one waited."""
+    if name not in cache:
+        print(f"  the database is asked for {name}")
+        found = database.execute("select mail from users where name = ?", (name,)).fetchone()
+        if found is None:
+            return None
+        cache[name] = found[0]
+    return cache[name]
 
 
 def mail_of(name: str, misses: zkcoord.MissGuard) -> str | None:
     """Looks up a mail address. The cache keeps those that exist; ZooKeeper keeps the misses, for all processes."""
     if name in cache:
         return cache[name]
-    mail = misses.load(name, query, timeout=10)
-    if mail is not None:
-        cache[name] = mail
-    return mail
+    return misses.load(name, load_mail, timeout=10)
 
 
 with zkcoord.connect(hosts) as client:

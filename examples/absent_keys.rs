@@ -26,7 +26,7 @@ fn main() -> Result<()> {
 
 /// In async code: `users.load(name, async || query(name).await).await`.
 fn mail_of(name: &str, users: &MissGuard) -> Result<Option<String>> {
-    // In all processes together, one caller at a time has the turn for a name.
+    // In all processes together, one caller at a time has the turn for a missing name.
     let Lookup::Load(turn) = users.begin(name).timeout(Duration::from_secs(10)).wait()? else {
         return Ok(None);
     };

@@ -5323,7 +5323,7 @@ zkcoord_status zkcoord_miss_guard_options_set_load_timeout(zkcoord_miss_guard_op
  * and fails if the timeout is 0.
  *
  * With "allow", the caller gets a turn when no server could be reached for a quarter of the session timeout, or at its
- * own timeout if that expires first. Callers of the same client still load a key one after another, but misses are not
+ * own timeout if that expires first. Callers of the same client still wait for each other, but misses are not
  * recorded. With "deny", the key is answered absent then.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other choice.
@@ -5355,8 +5355,9 @@ ZKCOORD_API void zkcoord_miss_guard_options_free(zkcoord_miss_guard_options *opt
 /* A caller's turn to load a key ------------------------------------------------------------------------------------ */
 
 /**
- * The caller's turn to load a key; no other caller loads it meanwhile. It ends with a verdict, which the caller gives
- * with zkcoord_load_turn_report(), zkcoord_load_turn_found() or zkcoord_load_turn_missed(). If the load failed, the
+ * The caller's turn to load a key; no other caller loads it meanwhile, unless the key has just been found. It ends
+ * with a verdict, which the caller gives with
+ * zkcoord_load_turn_report(), zkcoord_load_turn_found() or zkcoord_load_turn_missed(). If the load failed, the
  * caller frees the turn without a verdict. Any thread may use a turn at any time until it is freed.
  *
  * It can be lost like a lock, if no server has confirmed the session for too long. Its miss does not count then. The
@@ -5374,8 +5375,8 @@ typedef void (*zkcoord_load_turn_fn)(zkcoord_status status,
                                      void *user_data);
 
 /**
- * Returns whether it is certain that no other caller is loading the key at this moment; false after the turn has
- * ended, for NULL and in a child of fork(). Sends no request.
+ * Returns whether the turn has neither ended nor been lost, as by the load timeout or with its session; false
+ * for NULL and in a child of fork(). Sends no request.
  */
 ZKCOORD_API bool zkcoord_load_turn_is_held(const zkcoord_load_turn *turn);
 
@@ -5487,14 +5488,15 @@ ZKCOORD_API void zkcoord_load_turn_free(zkcoord_load_turn *turn);
  * missed several times within a window is answered absent for some time, the hold, without a load;
  * zkcoord_miss_guard_options has the numbers.
  *
- * - A key is loaded by one caller at a time, as long as no caller loses its session while loading.
+ * - A key is loaded by one caller at a time, as long as no caller loses its session while loading, or exceeds the load
+ *   timeout. Once a load has found the key, the callers that waited for it load side by side.
  * - A load that finds the key clears the misses recorded before.
  * - A key that comes into existence is seen when the hold is over at the latest, counted from the beginning of the
  *   last load that missed, by the clock of ZooKeeper's leader; or at once, after zkcoord_miss_guard_forget().
  *
- * A value that was found is not sent to other processes: their callers load it themselves, one after another. So each
+ * A value that was found is not sent to other processes: their callers load it themselves. So each
  * lookup of an existing key costs a lock, and values that were found belong in a cache. Callers of the same client may
- * share the value, see zkcoord_miss_guard_begin_shared().
+ * share the value of a load that began after their lookup, see zkcoord_miss_guard_begin_shared().
  *
  * @code
  * zkcoord_load_turn *turn = NULL;

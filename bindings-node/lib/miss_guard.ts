@@ -22,8 +22,8 @@ export interface MissGuardOptions {
   /** The time for which such a key is answered as absent, in milliseconds, up to 24 hours. Default 30 000. */
   hold?: number | undefined
   /**
-   * With `true`, a value that one call has found is also the result of the calls of this client that wait for the key. They
-   * get the same object. With `false`, each loads the key itself, one after another. Default `true`.
+   * With `true`, a value that one call has found is also the result of the calls of this client that began before its
+   * load. They get the same object. With `false`, each loads the key itself. Default `true`.
    */
   share?: boolean | undefined
   /**
@@ -84,8 +84,8 @@ const loads = new AsyncLocalStorage<readonly number[]>()
  * answered as absent for the `hold`, without a load. A key that comes into existence is found when the hold is over, or
  * at once after {@link MissGuard.forget}.
  *
- * A value that was found is also the result of the calls of the same client that waited for it, unless `share` is `false`.
- * Callers of other processes load it themselves, one after another. Store found values in a cache.
+ * A value that was found is also the result of the calls of the same client that began before its load, unless `share` is
+ * `false`. Other callers that waited for it then load it themselves, side by side. Store found values in a cache.
  */
 export class MissGuard {
   readonly #native: NativeMissGuard

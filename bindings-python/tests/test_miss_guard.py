@@ -144,7 +144,7 @@ def test_a_slow_lookup_lets_others_go_on(client: Client) -> None:
 
 
 @pytest.mark.unix("/proc")
-def test_waiting_threads_share_a_found_value(client: Client) -> None:
+def test_threads_that_come_during_a_load_share_the_next_one(client: Client) -> None:
     misses, database = client.miss_guard("/misses"), Database(ada=["the value"])
     waiters: list[Background] = []
 
@@ -152,10 +152,10 @@ def test_waiting_threads_share_a_found_value(client: Client) -> None:
         for _ in range(4):
             waiters.append(Background(lambda: misses.load(key, database.query)))
             waiters[-1].await_waiting(client)
-        return database.query(key)
+        return "an older value"
 
-    value = misses.load("ada", query)
-    assert all(waiter.finish() is value for waiter in waiters)
+    assert misses.load("ada", query) == "an older value"
+    assert all(waiter.finish() is database.values["ada"] for waiter in waiters)
     assert database.asked == ["ada"]
 
 

@@ -310,12 +310,13 @@ public:
 };
 
 /**
- * The caller's turn to load a key: no other caller loads it meanwhile. It ends with a verdict, report(), found() or
+ * The caller's turn to load a key: no other caller loads it meanwhile, unless the key has just been found.
+ * It ends with a verdict, report(), found() or
  * missed(). A load that failed has no verdict: its turn ends when this is destroyed. Threads may share a turn.
  */
 class [[nodiscard]] LoadTurn : public detail::AsyncHandle<zkcoord_load_turn, zkcoord_load_turn_free> {
 public:
-    /** Returns whether it is certain that no other caller is loading the key at this moment. Costs no round trip. */
+    /** Returns whether the turn has neither ended nor been lost. Costs no round trip. */
     bool is_held() const noexcept { return zkcoord_load_turn_is_held(capi()); }
 
     /**
@@ -425,7 +426,7 @@ public:
     }
 #endif
 
-    /** Forgets the misses of a key. Call it after any change of the key: the next caller then loads it again. */
+    /** Forgets the misses of a key. Call it after you create the key: the next caller then loads it again. */
     void forget(const std::string &key, Timeout timeout = {}) {
         call(zkcoord_miss_guard_forget, detail::bytes(key), key.size(), timeout);
     }

@@ -349,17 +349,20 @@ static void calls_of_a_miss_guard(void) {
     COMPLETED(OK, reported);
     COMPLETES(OK, zkcoord_miss_guard_begin_async(misses, key, 3, -1, CALLBACK(on_turn, absent)), absent);
     CHECK(absent.object == NULL);
-    /* Two callers of a client: one loads, and the other gets the value. */
-    record loading = {0}, waiting = {0}, destroyed = {0};
+    /* Two callers come during a load that fails: one loads next, and the other gets its value. */
+    record failing = {0}, loading = {0}, waiting = {0}, destroyed = {0};
     const uint8_t *shared = (const uint8_t *)"shared";
-    COMPLETES(OK, zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, loading)), loading);
-    CHECK(zkcoord_load_turn_value(loading.object) == NULL);
+    COMPLETES(OK, zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, failing)), failing);
+    OK(zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, loading)));
     OK(zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, waiting)));
-    /* The client begins its calls in order, so the second caller waits when this one is back. */
+    /* The client begins its calls in order, so both callers wait when this one is back. */
     zkcoord_counter *later = new_counter(client, "/later");
     int64_t value = 0;
     OK(zkcoord_counter_get(later, TIMEOUT_MS, &value, &err));
     zkcoord_counter_free(later);
+    zkcoord_load_turn_free(failing.object);
+    COMPLETED(OK, loading);
+    CHECK(zkcoord_load_turn_value(loading.object) == NULL);
     EXPECT(TIMEOUT, zkcoord_op_wait(waiting.op, 200, &err));
     OK(zkcoord_load_turn_share(loading.object, &destroyed, destroy, &err));
     COMPLETED(OK, waiting);

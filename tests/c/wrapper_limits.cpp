@@ -130,18 +130,23 @@ static bool is_asleep(pid_t thread) {
 static void waiting_callers_share_a_found_value() {
     auto client = Client::connect(hosts);
     auto misses = client.miss_guard("/shared", MissGuardOptions().share(true).load_timeout(1min));
-    std::atomic<pid_t> thread{0};
-    std::future<std::optional<std::string>> waiter;
+    std::atomic<pid_t> threads[2] = {0, 0};
+    std::future<std::optional<int>> waiters[2];
+    std::atomic<int> loads{0};
+    const auto load = [&] { return std::optional(++loads); };
     const auto first = misses.load("key", [&] {
-        waiter = std::async(std::launch::async, [&] {
-            thread = gettid();
-            return misses.load("key", [] { return std::optional(std::string("another value")); });
-        });
-        EVENTUALLY(is_asleep(thread));
+        for (int index : {0, 1}) {
+            waiters[index] = std::async(std::launch::async, [&, index] {
+                threads[index] = gettid();
+                return misses.load("key", load);
+            });
+            EVENTUALLY(is_asleep(threads[index]));
+        }
         (void)client.counter("/later").get();  // the client begins its calls in order
-        return std::optional(std::string("the value"));
+        return load();
     });
-    CHECK(first == "the value" && waiter.get() == first);
+    /* The waiters came during the first load, so they share the second. */
+    CHECK(first == 1 && waiters[0].get() == 2 && waiters[1].get() == 2);
     /* A value that cannot be copied is not shared. */
     const auto unique = [] { return std::optional(std::make_unique<int>(7)); };
     CHECK(**misses.load("key", unique) == 7);

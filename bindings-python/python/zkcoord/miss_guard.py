@@ -21,11 +21,11 @@ class MissGuard(MissGuardOperations):
     one of them looks it up and the others wait for the answer. A key that was missed ``threshold`` times within
     ``window`` seconds is reported as ``None`` for ``hold`` seconds, without a lookup.
 
-    - At most one lookup of a key runs at a time, unless its session is lost during the lookup.
+    - At most one lookup of a missing key runs at a time, unless it loses its session or exceeds ``load_timeout``.
     - A key that appears is found after ``hold`` seconds at the latest, and at once after :meth:`forget`.
-    - A value that was found is also returned to the callers of the same client that waited for it, unless the guard was
-      made with ``share=False``. Those of other processes look it up themselves, one after another. So put values that
-      were found into a cache.
+    - A value that was found is also returned to the callers of the same client that asked before its lookup began,
+      unless the guard was made with ``share=False``. Other callers that waited for it then look it up themselves, side
+      by side. So put values that were found into a cache.
 
     A key may be any string or bytes: ZooKeeper only stores its hash. A string and its UTF-8 encoding are the same key.
     Idle keys leave no nodes behind.
@@ -83,7 +83,7 @@ class MissGuard(MissGuardOperations):
             turn.abandon()  # without effect after a report
 
     def forget(self, key: str | bytes, *, timeout: float | timedelta | None = None) -> None:
-        """Forgets the misses of a key, after any change of it. Two round trips.
+        """Forgets the misses of a key, after you have created it. Two round trips.
 
         Every :meth:`load` by any client that begins afterwards looks the key up again, or gets the answer of a lookup
         that began afterwards. A lookup in progress will not count as a miss.

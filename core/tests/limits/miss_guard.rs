@@ -135,29 +135,28 @@ fn waiting_lookups_share_one_miss() {
 }
 
 #[test]
-fn lookups_of_a_key_that_is_found_load_it_in_turn() {
-    let sandbox = Sandbox::new();
-    let clients: Vec<_> = (0..4).map(|_| sandbox.client()).collect();
-    let (loading, loads) = (AtomicUsize::new(0), AtomicUsize::new(0));
-    thread::scope(|scope| {
-        for client in &clients {
-            // Two tasks in each process.
-            for _ in 0..2 {
-                scope.spawn(|| {
-                    let guard = client.miss_guard("/misses");
-                    for _ in 0..5 {
-                        assert!(load(&guard, || {
-                            assert_eq!(loading.fetch_add(1, Ordering::SeqCst), 0, "two loads at once");
-                            loads.fetch_add(1, Ordering::SeqCst);
-                            thread::yield_now();
-                            loading.fetch_sub(1, Ordering::SeqCst) == 1
-                        }));
-                    }
-                });
-            }
+fn a_hit_lets_all_waiting_lookups_load_side_by_side() {
+    for has_missed in [false, true] {
+        let sandbox = Sandbox::new();
+        let guards: Vec<_> = (0..4).map(|_| sandbox.client().miss_guard("/misses")).collect();
+        if has_missed {
+            turn(&guards[0], KEY).missed().wait().unwrap();
         }
-    });
-    assert_eq!(loads.into_inner(), 4 * 2 * 5);
+        let first = turn(&guards[0], KEY);
+        // One task in each process, and a second one in the loader's.
+        let mut waiting: Vec<_> = guards.iter().chain(&guards[..1]).map(|guard| guard.begin(KEY)).collect();
+        assert!(waiting.iter_mut().all(|op| op.wait_for(Duration::from_millis(10)).is_none()));
+        assert!(eventually(TIMEOUT, || contenders(&sandbox) == 4));
+        first.found().wait().unwrap();
+        let granted = |op: &mut zkcoord::Op<Lookup>| match op.wait_for(TIMEOUT).unwrap().unwrap() {
+            Lookup::Load(turn) => turn,
+            Lookup::Absent => panic!("answered absent"),
+        };
+        let turns: Vec<_> = waiting.iter_mut().map(granted).collect();
+        assert!(turns.iter().all(zkcoord::LoadTurn::is_held));
+        turns.iter().for_each(|turn| turn.found().wait().unwrap());
+        assert!(eventually(TIMEOUT, || contenders(&sandbox) == 0));
+    }
 }
 
 #[test]
@@ -241,7 +240,11 @@ fn lookups_and_verdicts_send_the_documented_requests() {
     let known = cost("load", &mut || held = Some(turn(&guard, KEY)));
     assert_eq!(known, [2, 2, 1, 1, 0, 0]);
     let found = cost("found", &mut || held.take().unwrap().found().wait().unwrap());
-    assert_eq!(found[..5], [0; 5]);
+    assert_eq!(
+        [found[0], found[1], found[2], found[4]],
+        [0; 4],
+        "it only lists the queue, in the background"
+    );
 }
 
 #[test]

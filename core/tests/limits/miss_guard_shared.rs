@@ -50,28 +50,40 @@ fn callers_that_wait_at_the_same_time_load_a_key_once() {
 }
 
 #[test]
-fn a_shared_value_answers_only_those_that_waited_for_it() {
+fn a_shared_value_answers_only_lookups_that_began_before_its_load() {
     let sandbox = Sandbox::new();
-    let (client, other) = (sandbox.client(), sandbox.client());
-    let guard = client.miss_guard("/misses");
+    let guard = sandbox.client().miss_guard("/misses");
     let first = granted(&mut begin(&guard));
-    let (mut waiting, mut plain) = (begin(&guard), guard.begin(KEY));
-    let mut elsewhere = begin(&other.miss_guard("/misses"));
-    assert!(is_waiting(&mut waiting) && is_waiting(&mut plain) && is_waiting(&mut elsewhere));
-    assert!(eventually(TIMEOUT, || contenders(&sandbox) == 2), "the other client has queued");
-    settle(&client);
+    let (mut next, mut waiting) = (begin(&guard), begin(&guard));
+    assert!(is_waiting(&mut next) && is_waiting(&mut waiting));
     first.share(Arc::new(7_u32));
-    assert_eq!(loaded(&mut waiting), 7, "before the verdict");
+    assert!(
+        is_waiting(&mut next) && is_waiting(&mut waiting),
+        "the value may be older than their own writes"
+    );
     first.report(true).wait().unwrap();
-    // Those of other clients, and those that take no value, load the key one after another.
-    let second = granted(&mut elsewhere);
-    assert!(is_waiting(&mut plain));
-    second.report(true).wait().unwrap();
-    let Lookup::Load(third) = plain.wait_for(TIMEOUT).unwrap().unwrap() else { panic!("absent") };
+    let second = granted(&mut next);
     let mut late = begin(&guard);
-    assert!(is_waiting(&mut late), "the value is not of this time");
-    drop(third);
+    assert!(is_waiting(&mut late));
+    second.share(Arc::new(8_u32));
+    assert_eq!(loaded(&mut waiting), 8, "before the verdict");
+    second.report(true).wait().unwrap();
     drop(granted(&mut late));
+}
+
+#[test]
+fn a_holder_that_cannot_release_blocks_others_only_for_the_load_timeout() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let silent = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let _turn = turn(&silent.miss_guard("/misses"), KEY);
+    proxy.refuse(true);
+    proxy.cut();
+    let next = turn(&sandbox.client().miss_guard("/misses").load_timeout(Duration::from_millis(100)), KEY);
+    assert!(eventually(TIMEOUT, || contenders(&sandbox) == 1), "the holder's node is still there");
+    next.missed().wait().unwrap();
+    assert_eq!(misses(&sandbox), 0);
+    proxy.refuse(false);
 }
 
 #[test]
@@ -97,7 +109,8 @@ fn without_sharing_each_caller_loads_and_a_failed_load_is_not_shared() {
     assert!(is_waiting(&mut waiting));
     first.share(Arc::new(7_u32));
     first.report(true).wait().unwrap();
-    let second = granted(&mut waiting);
+    drop(granted(&mut waiting));
+    let second = granted(&mut begin(&alone));
     let mut waiting = begin(&shared);
     assert!(is_waiting(&mut waiting));
     second.share(Arc::new(8_u32));
@@ -151,16 +164,21 @@ fn without_servers_a_guard_does_what_was_chosen() {
     for is_found in [true, false] {
         let first = granted(&mut begin(&patient));
         assert!(!first.is_held(), "others may load the key");
-        let mut waiting = begin(&patient);
+        let (mut next, mut waiting) = (begin(&patient), begin(&patient));
+        assert!(is_waiting(&mut next));
         // Longer than it takes the servers for unreachable.
         assert!(waiting.wait_for(OUTLASTING_SESSION / 2).is_none());
-        if is_found {
-            first.share(Arc::new(7_u32));
-            assert_eq!(loaded(&mut waiting), 7);
-            first.report(true).wait().unwrap();
-        } else {
-            first.missed().wait().unwrap();
-            assert!(matches!(waiting.wait_for(TIMEOUT).unwrap().unwrap(), SharedLookup::Absent));
+        let conclude = |turn: LoadTurn, value: u32| {
+            if is_found {
+                turn.share(Arc::new(value));
+            }
+            turn.report(is_found).wait().unwrap();
+        };
+        conclude(first, 7);
+        conclude(granted(&mut next), 8);
+        match is_found {
+            true => assert_eq!(loaded(&mut waiting), 8),
+            false => assert!(matches!(waiting.wait_for(TIMEOUT).unwrap().unwrap(), SharedLookup::Absent)),
         }
     }
     proxy.refuse(false);

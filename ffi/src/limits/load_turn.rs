@@ -15,8 +15,9 @@ use crate::pointer::{free, given, given_mut, null};
 use crate::status::zkcoord_status;
 use crate::time::timed;
 
-/// The caller's turn to load a key; no other caller loads it meanwhile. It ends with a verdict, which the caller gives
-/// with zkcoord_load_turn_report(), zkcoord_load_turn_found() or zkcoord_load_turn_missed(). If the load failed, the
+/// The caller's turn to load a key; no other caller loads it meanwhile, unless the key has just been found. It ends
+/// with a verdict, which the caller gives with
+/// zkcoord_load_turn_report(), zkcoord_load_turn_found() or zkcoord_load_turn_missed(). If the load failed, the
 /// caller frees the turn without a verdict. Any thread may use a turn at any time until it is freed.
 ///
 /// It can be lost like a lock, if no server has confirmed the session for too long. Its miss does not count then. The
@@ -40,8 +41,8 @@ pub type zkcoord_load_turn_fn = Option<
     ),
 >;
 
-/// Returns whether it is certain that no other caller is loading the key at this moment; false after the turn has
-/// ended, for NULL and in a child of fork(). Sends no request.
+/// Returns whether the turn has neither ended nor been lost, as by the load timeout or with its session; false
+/// for NULL and in a child of fork(). Sends no request.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_load_turn_is_held(turn: Option<&zkcoord_load_turn>) -> bool {
     run_infallible(false, || turn.and_then(|turn| turn.load().ok()).is_some_and(LoadTurn::is_held))

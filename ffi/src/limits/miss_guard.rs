@@ -20,14 +20,15 @@ use crate::time::timed;
 /// missed several times within a window is answered absent for some time, the hold, without a load;
 /// zkcoord_miss_guard_options has the numbers.
 ///
-/// - A key is loaded by one caller at a time, as long as no caller loses its session while loading.
+/// - A key is loaded by one caller at a time, as long as no caller loses its session while loading, or exceeds the load
+///   timeout. Once a load has found the key, the callers that waited for it load side by side.
 /// - A load that finds the key clears the misses recorded before.
 /// - A key that comes into existence is seen when the hold is over at the latest, counted from the beginning of the
 ///   last load that missed, by the clock of ZooKeeper's leader; or at once, after zkcoord_miss_guard_forget().
 ///
-/// A value that was found is not sent to other processes: their callers load it themselves, one after another. So each
+/// A value that was found is not sent to other processes: their callers load it themselves. So each
 /// lookup of an existing key costs a lock, and values that were found belong in a cache. Callers of the same client may
-/// share the value, see zkcoord_miss_guard_begin_shared().
+/// share the value of a load that began after their lookup, see zkcoord_miss_guard_begin_shared().
 ///
 /// @code
 /// zkcoord_load_turn *turn = NULL;

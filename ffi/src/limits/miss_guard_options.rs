@@ -84,7 +84,7 @@ exported! {
     /// and fails if the timeout is 0.
     ///
     /// With "allow", the caller gets a turn when no server could be reached for a quarter of the session timeout, or at its
-    /// own timeout if that expires first. Callers of the same client still load a key one after another, but misses are not
+    /// own timeout if that expires first. Callers of the same client still wait for each other, but misses are not
     /// recorded. With "deny", the key is answered absent then.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other choice.

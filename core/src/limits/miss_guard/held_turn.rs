@@ -11,6 +11,7 @@ use super::{AbsenceRules, MissGuardState};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::guard::Guard;
 use crate::op::{Deadline, Op, Retry};
+use crate::path::name_of;
 use crate::session::{Fault, LeaderTimeRange, Link, Refusal, Write, Written};
 use crate::util::time::{BootInstant, Instant};
 
@@ -28,7 +29,7 @@ pub(super) enum Verdict {
 /// What was known when a load began.
 #[derive(Debug)]
 pub(super) struct Load {
-    /// The version of the key's node, as read while holding its lock. `None` if no server could be reached.
+    /// The version of the key's node, as read while holding its lock. `None` for a load without that lock.
     pub(super) version: Option<NodeVersion>,
     pub(super) record: Record,
     /// When the load began, by the leader's clock.
@@ -37,14 +38,36 @@ pub(super) struct Load {
     pub(super) started: Instant,
 }
 
-// The locks and state of a caller that is loading a key. `guard` is declared first, so that on drop the ZooKeeper lock is
+impl Load {
+    /// Returns a load that begins now without the key's lock, so that its miss is not recorded.
+    pub(super) fn unrecorded() -> Load {
+        Load {
+            version: None,
+            record: Record::default(),
+            began: LeaderTimeRange::UNKNOWN,
+            started: Instant::now(),
+        }
+    }
+}
+
+/// How a turn stands to the key's lock in ZooKeeper.
+#[derive(Debug)]
+pub(super) enum Standing {
+    Locked(Guard),
+    /// The turn needs no lock, because the key was just found or its holder is overdue.
+    Unlocked {
+        is_overdue: bool,
+    },
+    /// No server could be reached.
+    Offline,
+}
+
+// The locks and state of a caller that is loading a key. `standing` is declared first, so that on drop the ZooKeeper lock is
 // released before the next local task gets `local_lock`.
 #[derive(Debug)]
 pub(super) struct HeldTurn {
-    /// The key's lock in ZooKeeper. `None` if no server could be reached, in which case the load's result is not recorded.
-    pub(super) guard: Option<Guard>,
-    /// The key's lock within this process. `None` once the load has exceeded its timeout, or if an offline load did not get the
-    /// lock.
+    pub(super) standing: Standing,
+    /// The key's lock within this process. `None` once the load has exceeded its timeout, or if it did not wait for the lock.
     pub(super) local_lock: Option<LocalLock>,
     pub(super) local: LocalLookup,
     pub(super) key: Key,
@@ -69,7 +92,23 @@ impl HeldTurn {
     /// Gives up both locks so that other callers can load the key. The turn itself remains, so that it can still be concluded.
     /// The caller must await the returned ZooKeeper release first, and then drop the local lock.
     pub(super) fn release_locks(&mut self) -> (Option<Op<()>>, Option<LocalLock>) {
-        (self.guard.as_ref().map(Guard::release), self.local_lock.take())
+        let release = match &mut self.standing {
+            Standing::Locked(guard) => Some(guard.release()),
+            Standing::Unlocked { is_overdue } => {
+                *is_overdue = true;
+                None
+            }
+            Standing::Offline => None,
+        };
+        (release, self.local_lock.take())
+    }
+
+    pub(super) fn is_held(&self) -> bool {
+        match &self.standing {
+            Standing::Locked(guard) => guard.is_held(),
+            Standing::Unlocked { is_overdue } => !is_overdue,
+            Standing::Offline => false,
+        }
     }
 
     /// Passes a value that was loaded to the tasks of this process that wait for the key.
@@ -80,9 +119,7 @@ impl HeldTurn {
     }
 
     fn share_with_waiters(&self, value: Option<SharedValue>) {
-        let Load { version, started, .. } = self.load;
-        let version = version.unwrap_or(NodeVersion::UNREACHABLE);
-        self.local.share(Loaded { value, version, started, ended: Instant::now() });
+        self.local.share(Loaded { value, started: self.load.started });
     }
 
     pub(super) async fn conclude(self: Box<Self>, verdict: Verdict, deadline: Deadline) -> Result<()> {
@@ -102,14 +139,25 @@ impl HeldTurn {
         done.map_err(|_| Error::internal("the task that reports the result of a load ended early"))?
     }
 
-    /// Clears the key's misses after a load that found it (step 6).
+    /// Clears the key's misses after a load that found it, and lets the waiters go on (step 6).
     async fn found(self) -> Result<()> {
-        // If the lock is still held, it is enough to clear the misses that were read before this load. If it is not, another load
-        // may have recorded more misses, so fall back to `forget`, which reads the node again.
-        let (Some(guard), Some(version)) = (&self.guard, self.load.version) else { return Ok(()) };
-        let cleared = guard.is_held()
-            && (self.load.record.is_empty() || self.key.clear(version.version, Retry::UntilDone).await?);
-        match cleared {
+        self.local.publish_hit();
+        let is_cleared = match (&self.standing, self.load.version) {
+            (Standing::Offline, _) => true,
+            (Standing::Locked(guard), Some(version)) if guard.is_held() && self.load.record.is_empty() => {
+                // Don't wait for this, because the signal only saves others time.
+                let own = name_of(guard.node()).to_owned();
+                self.key.context.spawn(signal_hit_if_awaited(self.key.clone(), own, version));
+                true
+            }
+            // With the lock, it is enough to clear the misses that were read before this load.
+            (Standing::Locked(guard), Some(version)) => {
+                guard.is_held() && self.key.clear(version.version, true, Retry::UntilDone).await?
+            }
+            _ => self.key.read(Retry::UntilDone).await?.record.is_empty(),
+        };
+        // Another load may have recorded more misses, so fall back to `forget`, which reads the node again.
+        match is_cleared {
             true => Ok(()),
             false => self.key.forget(Retry::UntilDone, &AtomicBool::new(false)).await,
         }
@@ -117,7 +165,7 @@ impl HeldTurn {
 
     /// Records a miss (step 5).
     async fn missed(self) -> Result<()> {
-        let (Some(guard), Some(version)) = (&self.guard, self.load.version) else {
+        let (Standing::Locked(guard), Some(version)) = (&self.standing, self.load.version) else {
             self.share_with_waiters(None);
             return Ok(());
         };
@@ -185,6 +233,13 @@ impl HeldTurn {
             (_, Fault::Unknown) => Ok(RecordOutcome::Unknown),
             (_, fault) => Err(fault.clone().into_error(&format!("writing {}", self.key.path()))),
         }
+    }
+}
+
+/// Signals a hit if the queue has other contenders than `own`, and the node is still at this version.
+async fn signal_hit_if_awaited(key: Key, own: String, version: NodeVersion) {
+    if key.contenders(Retry::Never).await.is_ok_and(|names| names.iter().any(|name| *name != own)) {
+        let _left_to_the_next_holder = key.clear(version.version, true, Retry::Never).await;
     }
 }
 

@@ -13,6 +13,7 @@ use super::MissGuardState;
 use super::record::Record;
 use crate::context::Context;
 use crate::error::Result;
+use crate::locks::queue::node_name::ContenderName;
 use crate::op::Retry;
 use crate::path::ZnodePath;
 use crate::session::LeaderTimeRange;
@@ -57,6 +58,15 @@ impl LastRead {
     /// Returns the content of a node that transaction `czxid` has just created.
     pub(super) fn created(requested_at: Instant, czxid: i64) -> LastRead {
         LastRead { requested_at, version: Some(NodeVersion { czxid, version: 0 }), record: Record::default() }
+    }
+
+    /// Returns whether a hit was signalled since the read `before` (step 6). Two other writes between the reads look the same, which
+    /// costs only an extra load.
+    pub(super) fn signals_hit(&self, before: &LastRead) -> bool {
+        let Some(now) = self.version.filter(|_| self.record.is_empty()) else { return false };
+        let before =
+            before.version.filter(|before| before.czxid == now.czxid).map_or(0, |before| before.version);
+        now.version.wrapping_sub(before) >= 2
     }
 
     /// Returns whether this read shows a miss that was recorded after the read `since`. The lookup that made that earlier read
@@ -212,16 +222,32 @@ impl Key {
     }
 
     /// Empties the record if the node is still at this version, and returns whether it was. May be repeated.
-    pub(super) async fn clear(&self, version: i32, retry: Retry) -> Result<bool> {
+    pub(super) async fn clear(&self, version: i32, signals_hit: bool, retry: Retry) -> Result<bool> {
         self.request(retry, |link| async move {
-            let clear = [Write::Set { path: self.path(), data: b"", version: Some(version) }];
-            let Err(fault) = link.multi(&clear).await else { return Ok(true) };
+            let clear = |version| Write::Set { path: self.path(), data: b"", version };
+            let writes: Vec<_> =
+                [clear(Some(version))].into_iter().chain(signals_hit.then(|| clear(None))).collect();
+            let Err(fault) = link.multi(&writes).await else { return Ok(true) };
             match fault.refusal() {
                 Some((Refusal::NoNode | Refusal::BadVersion, _)) => Ok(false),
                 _ => Err(fault.fault),
             }
         })
         .await
+    }
+
+    /// Returns the names of the contenders for the key's lock, in the order of the queue.
+    pub(super) async fn contenders(&self, retry: Retry) -> Result<Vec<String>> {
+        let listed = self.request(retry, |link| async move {
+            match link.children(self.path()).await {
+                Err(Fault::Refused(Refusal::NoNode)) => Ok(Vec::new()),
+                names => names,
+            }
+        });
+        let mut names = listed.await?;
+        names.retain(|name| ContenderName::parse(name).is_some_and(|contender| contender.is_known()));
+        names.sort_by_key(|name| ContenderName::parse(name).map(|contender| contender.sequence));
+        Ok(names)
     }
 
     /// Forgets the key: step 7. Sets `sent` before it sends a write.
@@ -235,7 +261,7 @@ impl Key {
             let Some(version) = read.version else { return Ok(()) };
             sent.store(true, Ordering::Relaxed);
             // Clear even an empty record, because the new version stops a running load from recording its miss.
-            if self.clear(version.version, retry).await? {
+            if self.clear(version.version, false, retry).await? {
                 return Ok(());
             }
         }

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, OwnedMutexGuard, watch};
 
 use super::idle_keys::IdleKeys;
-use super::key::{LastRead, NodeVersion};
+use super::key::LastRead;
 use crate::error::{Error, ErrorCode, Result};
 use crate::path::ZnodePath;
 use crate::util::time::Instant;
@@ -37,6 +37,8 @@ struct Answers {
     loading: AtomicU64,
     last_read: watch::Sender<Option<LastRead>>,
     loaded: watch::Sender<Option<Loaded>>,
+    /// When a task last learned that the key exists.
+    hit: watch::Sender<Option<Instant>>,
 }
 
 /// The lock of a key among the tasks of this process. Released when dropped.
@@ -58,21 +60,9 @@ pub(super) type SharedValue = Arc<dyn Any + Send + Sync>;
 /// The result of a load by a task of this process.
 #[derive(Clone, Debug)]
 pub(super) struct Loaded {
-    /// The loaded value. `None` for a miss that could not be recorded because no server was reachable.
+    /// The loaded value. `None` for a miss that could not be recorded.
     pub(super) value: Option<SharedValue>,
-    /// The version of the key's node during the load.
-    pub(super) version: NodeVersion,
     pub(super) started: Instant,
-    pub(super) ended: Instant,
-}
-
-impl Loaded {
-    /// Returns whether a waiting lookup may use this result. `since` is that lookup's first read of the node. The load must have
-    /// ended after that read, and the key must not have been forgotten between the start of the load and that read.
-    fn answers(&self, since: &LastRead) -> bool {
-        let is_unchanged = self.started >= since.requested_at || since.version == Some(self.version);
-        self.ended >= since.requested_at && is_unchanged
-    }
 }
 
 /// How a task's wait for other tasks of this process ended.
@@ -81,6 +71,8 @@ pub(super) enum LocalAnswer {
     Lock(LocalLock),
     /// Another task has missed the key.
     Missed,
+    /// The key exists, and this task takes no shared value, so it has nothing to wait for.
+    Found,
     /// Another task has loaded the key.
     Loaded(SharedValue),
 }
@@ -124,14 +116,16 @@ pub(super) struct LocalLookup {
 }
 
 impl LocalLookup {
-    /// Acquires the key's local lock, unless another task answers the lookup first. `since` is the lookup's first read of the
-    /// node. A value that another task has loaded is accepted only if `shared` is set.
-    pub(super) async fn lock(&self, since: &LastRead, shared: bool) -> LocalAnswer {
+    /// Acquires the key's local lock, unless another task answers the lookup first. The lookup `began` at that time, and `since` is
+    /// its first read of the node. A value that another task has loaded is accepted only if `shared` is set.
+    pub(super) async fn lock(&self, began: Instant, since: &LastRead, shared: bool) -> LocalAnswer {
+        let mut hit = self.answers.hit.subscribe();
         let (mut last_read, mut loaded) =
             (self.answers.last_read.subscribe(), self.answers.loaded.subscribe());
         let missed = last_read.wait_for(|read| read.as_ref().is_some_and(|read| read.answers(since)));
         let found = async {
-            let answers = |loaded: &Loaded| loaded.answers(since) && (shared || loaded.value.is_none());
+            // An earlier load may have missed a change that the caller made before its lookup.
+            let answers = |loaded: &Loaded| loaded.started >= began && (shared || loaded.value.is_none());
             let loaded = loaded.wait_for(|loaded| loaded.as_ref().is_some_and(answers)).await.ok()?;
             Some(match loaded.as_ref()?.value.clone() {
                 Some(value) => LocalAnswer::Loaded(value),
@@ -142,6 +136,7 @@ impl LocalLookup {
             biased;
             _ = missed => LocalAnswer::Missed,
             Some(answer) = found => answer,
+            _ = hit.wait_for(|hit| hit.is_some_and(|hit| hit >= began)), if !shared => LocalAnswer::Found,
             lock = self.lock.clone().lock_owned() => LocalAnswer::Lock(self.locked(lock)),
         }
     }
@@ -149,6 +144,16 @@ impl LocalLookup {
     /// Passes a loaded value to the other tasks.
     pub(super) fn share(&self, loaded: Loaded) {
         self.answers.loaded.send_replace(Some(loaded));
+    }
+
+    /// Tells the other tasks that the key exists.
+    pub(super) fn publish_hit(&self) {
+        self.answers.hit.send_replace(Some(Instant::now()));
+    }
+
+    /// Returns whether no other task has the key's lock in this process.
+    pub(super) fn is_free(&self) -> bool {
+        self.lock.try_lock().is_ok()
     }
 
     /// Acquires the key's lock in this process if it is free.

@@ -9,13 +9,15 @@
 //! 2. Otherwise wait until no other task of this process looks the same key up, and create the node if it is missing. If the leader's
 //!    time is known, the transaction of step 3 creates it, which also saves the read of step 4.
 //! 3. Queue for the key's lock. While others are ahead, watch the record: if one of them records a miss, that is the answer
-//!    for this lookup too, and it leaves the queue.
+//!    for this lookup too, and it leaves the queue. If one of them signals a hit, it leaves the queue and loads without the lock.
+//!    So it does if the same holder stays for longer than `load_timeout`, as that of a killed process would.
 //! 4. With the lock, read again as in step 1. A miss that was recorded since step 1 is the answer. Otherwise the caller loads.
 //! 5. If the load missed: one `multi` checks that the lock's node exists, writes the record on condition that it is still the one
 //!    of step 4, and creates the record's tombstone (`tombstones.rs`). A refusal means that the lock was lost, or that the key was
 //!    forgotten: the miss does not count. If the reply is lost, write it again.
 //! 6. If the load found the key: empty the record, unless it is empty, on condition that it is still the one of step 4, and only
-//!    then release the lock. So no lookup that had to wait sees earlier misses.
+//!    then release the lock. So no lookup that had to wait sees earlier misses. If others are queued, *signal* the hit: write the
+//!    empty record twice in one transaction, which tells it from step 7 without a new field.
 //! 7. To forget a key, read its record after a quorum sync, and clear it even if it is empty: the new version stops a running
 //!    load from recording its miss.
 //!
@@ -27,6 +29,7 @@
 //! | `local_lookups.rs` | the tasks of this process that look the same key up |
 //! | `nested.rs` | lookups by a loader, which must not wait for itself |
 //! | `search.rs` | steps 1 to 4 |
+//! | `queue.rs` | what a lookup watches for in step 3 |
 //! | `offline.rs` | lookups while no server can be reached |
 //! | `turn.rs` | the caller's turn to load, and its end if the load takes too long |
 //! | `held_turn.rs` | steps 5 and 6 |
@@ -34,8 +37,8 @@
 //! | `idle_keys.rs` | deletes the nodes of keys that are not needed any more |
 //!
 //! Keys that exist are not remembered, because several processes could then load a key at the same time after it was deleted. But
-//! a loaded value does answer the local tasks that wait in step 2, unless their read in step 1 shows that the key was forgotten
-//! since the load began.
+//! a loaded value does answer the local tasks that wait in step 2, if their lookup began before the load. The others share the next
+//! load. Tasks that take no shared value stop waiting at a hit, as in step 3.
 
 mod held_turn;
 mod idle_keys;
@@ -46,6 +49,7 @@ mod offline;
 mod options;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
+mod queue;
 mod record;
 mod search;
 mod tombstones;
@@ -65,6 +69,7 @@ use crate::metrics::{Instruments, Kind};
 use crate::op::Op;
 use crate::path::ZnodePath;
 use crate::util::debug::debug_fields;
+use crate::util::time::Instant;
 
 use idle_keys::IdleKeys;
 use key::Key;
@@ -104,7 +109,8 @@ impl PerClient for MissGuardState {
 /// processes, one loads it while the others wait for the answer. A key that was missed [`threshold`](MissGuard::threshold) times
 /// within the [`window`](MissGuard::window) is answered absent for the [`hold`](MissGuard::hold), without a load.
 ///
-/// - One caller loads a key at a time, as long as none loses its session while it loads.
+/// - One caller loads a key at a time, as long as none loses its session while it loads, or exceeds the
+///   [`load_timeout`](MissGuard::load_timeout). Once a load has found the key, the callers that waited for it load side by side.
 /// - With a window no shorter than the hold, at most `threshold` loads of a missing key begin in any period as long as the hold.
 /// - A load that finds the key clears the misses recorded before. No lookup that begins after [`found`](LoadTurn::found), or
 ///   after [`forget`](MissGuard::forget), is answered by misses from before it. (A leader that was replaced and does not know it
@@ -113,9 +119,9 @@ impl PerClient for MissGuardState {
 ///   missed last, by the clock of ZooKeeper's leader; the clocks of two machines are never compared. A new leader whose clock is
 ///   off by a second moves the end of the hold by a second.
 ///
-/// A value that [`load_shared`](MissGuard::load_shared) finds also answers the callers of the same client that wait for the key. It is
-/// not sent to other processes: their callers load the key themselves, one after another. So each lookup of a key that exists costs
-/// a lock. Keep found values in a cache.
+/// A value that [`load_shared`](MissGuard::load_shared) finds also answers the callers of the same client whose lookup began before
+/// that load. So a caller never gets a value that is older than its own lookup. Values are not sent to other processes, and each
+/// lookup of a key that exists costs a lock. Keep found values in a cache.
 ///
 /// The record of a key lives as long as the client that recorded its latest miss, and no longer than it is needed. When that client
 /// closes, or loses its session, its keys may be forgotten early, which costs up to `threshold` more loads. A client keeps the
@@ -198,7 +204,7 @@ pub enum Lookup {
 pub enum SharedLookup {
     /// The key is absent. There is no need to load it.
     Absent,
-    /// Another caller of this client has loaded the key while this one waited, and [shared](LoadTurn::share) this value.
+    /// Another caller of this client has begun a load after this lookup began, and [shared](LoadTurn::share) this value.
     Loaded(Arc<dyn Any + Send + Sync>),
     /// The caller has the turn to load the key, and reports the result through it.
     Load(LoadTurn),
@@ -317,12 +323,22 @@ impl MissGuard {
             let (rules, instruments) = (self.rules, self.instruments.clone());
             options.within = nested::with_running(&options.within);
             Ok(Op::new(&key.context.runtime().clone(), move |deadline| async move {
-                let search = Search::new(key.clone(), rules, options.clone(), deadline.retry()).run(deadline);
+                let began = Instant::now();
+                let search =
+                    Search::new(key.clone(), rules, options.clone(), began, deadline.retry()).run(deadline);
                 let lookup = match options.on_unreachable {
                     OnUnreachable::Raise => search.await,
                     _ => {
-                        offline::search_or_fall_back(key, rules, options, deadline, &instruments, search)
-                            .await
+                        offline::search_or_fall_back(
+                            key,
+                            rules,
+                            options,
+                            began,
+                            deadline,
+                            &instruments,
+                            search,
+                        )
+                        .await
                     }
                 };
                 instruments.count_decision(Decision::of(&lookup, |it| matches!(it, SharedLookup::Load(_))));
@@ -368,7 +384,7 @@ impl MissGuard {
     }
 
     /// Looks up a key as [`load`](MissGuard::load) does. A value that one caller finds is also returned to the callers of the same
-    /// client that wait for the key in this function, unless [`share`](MissGuard::share) is off. An error goes to its caller alone,
+    /// client that called this function before its load began, unless [`share`](MissGuard::share) is off. An error goes to its caller alone,
     /// and the next caller loads the key.
     ///
     /// # Errors
@@ -414,7 +430,7 @@ impl MissGuard {
         Ok(value)
     }
 
-    /// Forgets the misses of a key. Call it after every change of the key. Every lookup that begins after this, by any
+    /// Forgets the misses of a key. Call it after you create the key. Every lookup that begins after this, by any
     /// client, loads the key again, or is answered by a load that began after this. A load under way does not count as a miss.
     /// Two round trips.
     ///

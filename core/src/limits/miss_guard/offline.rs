@@ -1,11 +1,11 @@
 //! Lookups while no server can be reached, for guards whose `on_unreachable` is `Allow` or `Deny`.
 //!
-//! The tasks of this process still load a key one after another, and share its value or its miss. Nothing is recorded, and other
+//! The tasks of this process still wait for each other, and share its value or its miss. Nothing is recorded, and other
 //! processes may load the key at the same time.
 
 use std::future::{Future, ready};
 
-use super::held_turn::{HeldTurn, Load};
+use super::held_turn::{HeldTurn, Load, Standing};
 use super::key::{Key, LastRead, NodeVersion};
 use super::local_lookups::LocalAnswer;
 use super::options::{AbsenceRules, LoadOptions};
@@ -17,7 +17,6 @@ use crate::limits::on_unreachable::{OnUnreachable, note_degraded, unreachable};
 use crate::metrics::Instruments;
 use crate::op::Deadline;
 use crate::path::directory_of;
-use crate::session::LeaderTimeRange;
 use crate::util::time::Instant;
 
 /// Returns the result of `search`. If no server can be reached, returns the fallback that `on_unreachable` selects.
@@ -25,6 +24,7 @@ pub(super) async fn search_or_fall_back(
     key: Key,
     rules: AbsenceRules,
     options: LoadOptions,
+    began: Instant,
     deadline: Deadline,
     instruments: &Instruments,
     search: impl Future<Output = Result<SharedLookup>>,
@@ -49,7 +49,7 @@ pub(super) async fn search_or_fall_back(
             note_degraded(instruments, directory_of(key.node.as_str()), choice == OnUnreachable::Allow);
             match choice {
                 OnUnreachable::Deny => Ok(SharedLookup::Absent),
-                _ => begin_offline(key, rules, options, deadline).await,
+                _ => begin_offline(key, rules, options, began, deadline).await,
             }
         }
         (outcome, _) => outcome,
@@ -62,30 +62,25 @@ async fn begin_offline(
     key: Key,
     rules: AbsenceRules,
     options: LoadOptions,
+    began: Instant,
     deadline: Deadline,
 ) -> Result<SharedLookup> {
-    let started = Instant::now();
     let version = Some(NodeVersion::UNREACHABLE);
-    let since = LastRead { requested_at: started, version, record: Record::default() };
+    let since = LastRead { requested_at: Instant::now(), version, record: Record::default() };
     let lookups = &key.context.shared::<MissGuardState>().local_lookups;
     let local = lookups.register(&key.node, &options.within)?;
     // With a timeout of 0, don't wait for other tasks. A caller that does not get the lock in time loads without it.
     let answer = match deadline.is_once() {
         true => local.try_lock().map(LocalAnswer::Lock),
-        false => deadline.run(local.lock(&since, options.accepts_shared)).await,
+        false => deadline.run(local.lock(began, &since, options.accepts_shared)).await,
     };
     let local_lock = match answer {
         Some(LocalAnswer::Missed) => return Ok(SharedLookup::Absent),
         Some(LocalAnswer::Loaded(value)) => return Ok(SharedLookup::Loaded(value)),
         Some(LocalAnswer::Lock(lock)) => Some(lock),
-        None => None,
+        Some(LocalAnswer::Found) | None => None,
     };
-    let load = Load {
-        version: None,
-        record: Record::default(),
-        began: LeaderTimeRange::UNKNOWN,
-        started: Instant::now(),
-    };
-    let held = HeldTurn { guard: None, local_lock, local, key, rules, load, shares: options.share };
+    let (standing, load) = (Standing::Offline, Load::unrecorded());
+    let held = HeldTurn { standing, local_lock, local, key, rules, load, shares: options.share };
     Ok(SharedLookup::Load(LoadTurn::new(held, options.timeout)))
 }

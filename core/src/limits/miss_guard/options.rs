@@ -96,8 +96,8 @@ impl MissGuard {
         self
     }
 
-    /// Sets whether [`load_shared`](MissGuard::load_shared) returns the value that another caller of this client has found while it waited for the
-    /// key, instead of loading it again. Default: `true`.
+    /// Sets whether [`load_shared`](MissGuard::load_shared) returns the value that another caller of this client has found
+    /// in a load that began after the call, instead of loading it again. Default: `true`.
     ///
     /// # Examples
     /// ```no_run
@@ -132,7 +132,7 @@ impl MissGuard {
     /// Sets what happens to lookups when no server answers. By default they wait for a connection, and fail with a timeout of 0.
     ///
     /// With `Allow`, a caller may load the key when no server could be reached for a quarter of the session timeout, or at its own
-    /// deadline if that comes first. The callers of one client still load a key one after another, and share the result; those of
+    /// deadline if that comes first. The callers of one client still wait for each other, and share the result; those of
     /// other processes do not know of them, and misses are not recorded. With `Deny` the key is answered absent then, which protects
     /// the database, but also hides keys that exist.
     ///

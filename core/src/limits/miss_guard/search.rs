@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join;
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
-use super::held_turn::{HeldTurn, Load};
+use super::held_turn::{HeldTurn, Load, Standing};
 use super::key::{Key, LastRead};
 use super::local_lookups::{LocalAnswer, LocalLock, LocalLookup};
+use super::queue::{self, Outcome};
 use super::record::KeyState;
 use super::turn::LoadTurn;
 use super::{AbsenceRules, LoadOptions, MissGuardState, SharedLookup};
@@ -19,7 +19,6 @@ use crate::locks::queue::LockAttempt;
 use crate::locks::queue::node_name::{Kind, Scheme};
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{Deadline, Retry};
-use crate::session::{Fault, Refusal};
 use crate::util::time::Instant;
 
 /// One caller's lookup. Dropping it leaves the queue, in the background.
@@ -27,6 +26,7 @@ pub(super) struct Search {
     key: Key,
     rules: AbsenceRules,
     options: LoadOptions,
+    began: Instant,
     /// `Never` if the lookup does not wait for others or for a connection.
     retry: Retry,
     /// What the lookup is waiting for, for the timeout message. `None` while `attempt` knows the reason.
@@ -37,7 +37,13 @@ pub(super) struct Search {
 }
 
 impl Search {
-    pub(super) fn new(key: Key, rules: AbsenceRules, options: LoadOptions, retry: Retry) -> Search {
+    pub(super) fn new(
+        key: Key,
+        rules: AbsenceRules,
+        options: LoadOptions,
+        began: Instant,
+        retry: Retry,
+    ) -> Search {
         let behind = Arc::new(Notify::new());
         let attempt =
             LockAttempt::new(key.context.clone(), key.node.clone(), Some(Scheme::Curator), Kind::Load);
@@ -47,7 +53,7 @@ impl Search {
             Ok(())
         });
         let wait_reason = Some(WaitReason::NO_ANSWER);
-        Search { key, rules, options, retry, wait_reason, attempt, behind }
+        Search { key, rules, options, began, retry, wait_reason, attempt, behind }
     }
 
     /// Runs until the deadline.
@@ -80,11 +86,13 @@ impl Search {
         let lookups = &self.key.context.shared::<MissGuardState>().local_lookups;
         let local = lookups.register(&self.key.node, &self.options.within)?;
         self.wait_reason = Some(WaitReason::contended("another task of this client is looking it up"));
+        let is_fresh = local.is_free();
         let local_lock = match self.retry.is_never() {
             true => local.try_lock().ok_or_else(|| self.timed_out())?,
-            false => match local.lock(&first_read, self.options.accepts_shared).await {
+            false => match local.lock(self.began, &first_read, self.options.accepts_shared).await {
                 LocalAnswer::Lock(lock) => lock,
                 LocalAnswer::Missed => return Ok(SharedLookup::Absent),
+                LocalAnswer::Found => return Ok(self.turn_without_lock(local, None)),
                 LocalAnswer::Loaded(value) => return Ok(SharedLookup::Loaded(value)),
             },
         };
@@ -95,13 +103,14 @@ impl Search {
                 false => self.key.create(self.retry).await?,
             }
         }
-        self.contend(first_read, local, local_lock).await
+        self.contend(first_read, is_fresh, local, local_lock).await
     }
 
     /// Queues for the key's lock and decides whether to load (steps 3 and 4). Only one local task per key runs this at a time.
     async fn contend(
         &mut self,
         first_read: LastRead,
+        is_fresh: bool,
         local: LocalLookup,
         local_lock: LocalLock,
     ) -> Result<SharedLookup> {
@@ -109,9 +118,16 @@ impl Search {
             let requested_at = Instant::now();
             let acquired = tokio::select! {
                 biased;
-                read = wait_for_miss(&self.key, &self.behind, &first_read) => {
-                    local.publish(&read?);
-                    return Ok(SharedLookup::Absent);
+                outcome = queue::watch(&self.key, &self.behind, &first_read, is_fresh, self.options.timeout) => {
+                    match outcome? {
+                        Outcome::Missed(read) => {
+                            local.publish(&read);
+                            return Ok(SharedLookup::Absent);
+                        }
+                        Outcome::Found => local.publish_hit(),
+                        Outcome::Overdue => {}
+                    }
+                    return Ok(self.turn_without_lock(local, Some(local_lock)));
                 }
                 acquired = self.attempt.acquire() => acquired?,
             };
@@ -123,14 +139,27 @@ impl Search {
             match self.decide(&guard, created, &first_read, &local).await? {
                 Decision::Absent => return Ok(SharedLookup::Absent),
                 Decision::Load(load) => {
-                    let (key, rules, local_lock) = (self.key.clone(), self.rules, Some(local_lock));
-                    let shares = self.options.share;
-                    let held = HeldTurn { guard: Some(guard), local_lock, local, key, rules, load, shares };
-                    return Ok(SharedLookup::Load(LoadTurn::new(held, self.options.timeout)));
+                    return Ok(self.turn(Standing::Locked(guard), local, Some(local_lock), load));
                 }
                 Decision::Lost => {}
             }
         }
+    }
+
+    fn turn(
+        &self,
+        standing: Standing,
+        local: LocalLookup,
+        local_lock: Option<LocalLock>,
+        load: Load,
+    ) -> SharedLookup {
+        let (key, rules, shares) = (self.key.clone(), self.rules, self.options.share);
+        let held = HeldTurn { standing, local_lock, local, key, rules, load, shares };
+        SharedLookup::Load(LoadTurn::new(held, self.options.timeout))
+    }
+
+    fn turn_without_lock(&self, local: LocalLookup, local_lock: Option<LocalLock>) -> SharedLookup {
+        self.turn(Standing::Unlocked { is_overdue: false }, local, local_lock, Load::unrecorded())
     }
 
     /// Decides whether to load, while holding the lock (step 4). Skips the read if the node was `created` together with the lock.
@@ -180,31 +209,4 @@ enum Decision {
     Load(Load),
     /// The lock or the node is gone.
     Lost,
-}
-
-/// Step 3: waits until others are ahead in the queue, and one of them records a miss.
-async fn wait_for_miss(key: &Key, behind: &Notify, first_read: &LastRead) -> Result<LastRead> {
-    behind.notified().await;
-    loop {
-        let (watch, read) = key
-            .request(Retry::UntilDone, |link| async move {
-                // Set the watch before reading, so that a change right after the read is not missed.
-                let (watch, read) = join(link.watch(key.path()), key.read_over(&link)).await;
-                match watch {
-                    Ok((_, watch)) => Ok((Some(watch), read?)),
-                    Err(Fault::Refused(Refusal::NoNode)) => Ok((None, read?)),
-                    Err(fault) => Err(fault),
-                }
-            })
-            .await?;
-        let read = read?;
-        if read.answers(first_read) {
-            return Ok(read);
-        }
-        match watch {
-            Some(mut watch) => drop(watch.wait().await),
-            // The key's node is gone, and with it this lookup's node in the queue. Wait until the attempt has queued again.
-            None => behind.notified().await,
-        }
-    }
 }

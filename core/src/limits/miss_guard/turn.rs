@@ -17,7 +17,7 @@ use crate::util::time::Instant;
 /// The longest time that [`report`](LoadTurn::report) waits for the server, and so delays returning a loaded value.
 const REPORT_LIMIT: Duration = Duration::from_secs(1);
 
-/// A caller's turn to load a key: no other caller loads it meanwhile. Returned by
+/// A caller's turn to load a key: no other caller loads it meanwhile, unless the key has just been found. Returned by
 /// [`MissGuard::begin`](crate::MissGuard::begin).
 ///
 /// The turn ends with a verdict, once: [`report`](LoadTurn::report), [`found`](LoadTurn::found) or
@@ -68,7 +68,7 @@ impl LoadTurn {
         LoadTurn { turn: ProcessBound::new(Turn { held, _limit }) }
     }
 
-    /// Returns whether no other caller can be loading the key at this moment. Costs no round trip.
+    /// Returns whether the turn has neither ended nor been lost. Costs no round trip.
     ///
     /// A turn is lost like a lock: if no server confirms the session for too long, or if the session ends; and if the load takes
     /// longer than the guard's [`load_timeout`](crate::MissGuard::load_timeout). Its miss then does not count.
@@ -86,14 +86,12 @@ impl LoadTurn {
     /// # }
     /// ```
     pub fn is_held(&self) -> bool {
-        self.turn.get().is_ok_and(|turn| {
-            turn.held.lock().as_ref().and_then(|held| Some(held.guard.as_ref()?.is_held())).unwrap_or(false)
-        })
+        self.turn.get().is_ok_and(|turn| turn.held.lock().as_ref().is_some_and(|held| held.is_held()))
     }
 
     /// Passes the loaded value to the callers of this client that wait for the key with
-    /// [`begin_shared`](crate::MissGuard::begin_shared), which then need not load it. To be called before the verdict; without effect
-    /// after it.
+    /// [`begin_shared`](crate::MissGuard::begin_shared), if their lookup began before this turn. To be called before
+    /// the verdict; without effect after it.
     ///
     /// # Examples
     /// ```no_run

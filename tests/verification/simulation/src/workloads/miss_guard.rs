@@ -1,4 +1,4 @@
-//! Miss guards: one caller loads a key at a time, and a key is absent only for misses that are recent and not forgotten.
+//! Miss guards: one caller loads a missing key at a time, and a key is absent only for misses that are recent and not forgotten.
 
 use std::sync::Arc;
 
@@ -11,6 +11,7 @@ use zkcoord_world::sleep;
 use super::Workload;
 use super::span::{Clocks, Moment, Span, millis, value};
 use crate::caller::Caller;
+use crate::outages;
 use crate::plan::Plan;
 use crate::random::{chance, one_of};
 
@@ -35,6 +36,8 @@ struct History {
     forgets: Vec<Span>,
     /// For each load that found the key, the time from its beginning to the end of its report.
     finds: Vec<Span>,
+    /// When the latest report of a hit, or the latest forget, began.
+    cleared: Option<Moment>,
     /// The beginning of the latest load that had its turn.
     loading: Option<Moment>,
 }
@@ -80,15 +83,14 @@ impl MissGuards {
         let choice = if is_served { OnUnreachable::Raise } else { choice };
         match (lookup, choice) {
             (Some(SharedLookup::Load(turn)), _) => {
-                self.load(caller, key, turn, choice != OnUnreachable::Allow).await
+                let is_exclusive = choice != OnUnreachable::Allow && !self.may_skip_lock(caller, key, began);
+                self.load(caller, key, turn, is_exclusive).await
             }
             (Some(SharedLookup::Absent), OnUnreachable::Raise | OnUnreachable::Allow) => {
                 self.check_absent(key, Span::since(began))
             }
-            (Some(SharedLookup::Loaded(value)), OnUnreachable::Raise) => {
-                let is_current = |&(of, loaded): &(usize, Moment)| {
-                    of == key && !self.keys[key].lock().was_forgotten(loaded, began)
-                };
+            (Some(SharedLookup::Loaded(value)), _) => {
+                let is_current = |&(of, loaded): &(usize, Moment)| of == key && loaded.time >= began.time;
                 check!(
                     SharedValueIsCurrent,
                     value.downcast_ref().is_some_and(is_current),
@@ -100,7 +102,17 @@ impl MissGuards {
         }
     }
 
-    /// Loads a key. `is_exclusive` is false for a turn that may have been given without a server.
+    /// Returns whether a lookup may have got its turn without the lock: after `load_timeout`, or by the signal of a hit or by two
+    /// forgets. A fault can delay the signal for any time.
+    fn may_skip_lock(&self, caller: &Caller, key: usize, began: Moment) -> bool {
+        let (history, now) = (self.keys[key].lock(), Moment::now().time);
+        let is_recent = |at: Moment| {
+            began.time <= at.time + STALE + 4 * caller.plan.round_trip() || outages::overlap(at.time, now)
+        };
+        now >= began.time + self.load_timeout || history.cleared.is_some_and(is_recent)
+    }
+
+    /// Loads a key. `is_exclusive` is false for a turn that may have been given without the lock.
     async fn load(&self, caller: &Caller, key: usize, turn: LoadTurn, is_exclusive: bool) {
         let (history, mut span) = (&self.keys[key], Span::begin());
         let is_exclusive = is_exclusive && turn.is_held();
@@ -117,7 +129,10 @@ impl MissGuards {
         let (is_found, waits) = (chance(self.found), chance(0.5));
         let index = history.lock().misses.len();
         match is_found {
-            true => turn.share(Arc::new((key, span.began))),
+            true => {
+                history.lock().cleared = Some(Moment::now());
+                turn.share(Arc::new((key, span.began)));
+            }
             false => history.lock().misses.push(span),
         }
         let op = match (waits, is_found) {
@@ -173,6 +188,7 @@ impl Workload for MissGuards {
             if chance(0.9) {
                 return self.look_up(caller, key).await;
             }
+            self.keys[key].lock().cleared = Some(began);
             let outcome = caller.call(format!("forget {key}"), self.guard(caller).forget([key as u8])).await;
             if value(outcome, &[ErrorCode::Indeterminate]).is_some() {
                 self.keys[key].lock().forgets.push(Span::since(began));
