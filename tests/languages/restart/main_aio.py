@@ -1,9 +1,12 @@
 """A holder in asyncio that takes one long step. ../restart.test.mjs describes it."""
 
 import asyncio
+import logging
 import sys
 
 from zkcoord import aio
+
+logging.getLogger("zkcoord").setLevel(logging.ERROR)  # warnings about the outage are expected
 
 
 async def main() -> None:

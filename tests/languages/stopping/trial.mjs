@@ -171,6 +171,12 @@ export class Trial {
     return this.#isTold && ['once', 'locked'].includes(this.what) ? /raises LOCK_LOST/ : /returns/
   }
 
+  /** Python's log goes to stderr by default. It shows an outage, a handled failure, and a job that is not recorded. */
+  get #mayPrint() {
+    if (!['python', 'asyncio'].includes(this.language)) return this.when === 'outage' && this.isLoop
+    return ['outage', 'on_error'].includes(this.when) || (this.isJob && this.isRunning && this.#isTold)
+  }
+
   async #judgeEnd() {
     if (this.who !== 'exit') {
       const end = await this.#until(() => this.#end() ?? this.exit, 'rule 6: run ends')
@@ -182,7 +188,7 @@ export class Trial {
     assert.deepEqual(await this.#until(() => this.exit, 'rule 6: it exits'), [0, null], 'rule 4: nothing crashes')
     await this.#judgeRelease()
     assert.equal(this.#saw('called'), !['before', 'waiting'].includes(this.when), 'rule 3: no work starts')
-    if (this.when !== 'outage' || !this.isLoop) assert.equal(this.stderr, '', 'rule 5: a planned stop prints nothing')
+    if (!this.#mayPrint) assert.equal(this.stderr, '', 'rule 5: a planned stop prints nothing')
     if (!this.isJob || !this.isRunning) return
     const { lastSuccess } = await this.rival.once(this.path).status()
     assert.equal(lastSuccess !== null, this.#saw('ended') && !this.#isTold, 'rule 7: what finished, counts')
