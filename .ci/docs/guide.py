@@ -27,6 +27,8 @@ from documents import INDEX, README, ROOT, TRANSLATIONS, lines, read
 
 # How to install the crate. The README leads there.
 RUST = "core/README.md"
+# The guides that are kept beside their examples.
+BESIDE_EXAMPLES = ("examples/paid_api/README.md", "examples/plans/README.md")
 # Pages without a program, and the page whose first program tries what they install.
 TRIED_WITH = {RUST: "docs/rust.md", "docs/installation.md": "docs/c.md"}
 EXCEPTIONS = tomllib.loads((ROOT / ".ci/docs/guide.toml").read_text())
@@ -53,14 +55,14 @@ class Block:
 
 
 def pages() -> list[str]:
-    """Returns the README, the pages of ``docs/`` in the order of their index, and how to install the crate.
+    """Returns the README, the pages of ``docs/`` in the order of their index, and the guides outside it.
 
     Translations are left out: links.py checks that they have the code of their originals.
     """
     linked = [link.text.partition("#")[0] for link in read(INDEX).links]
     names = [file.name for file in sorted((ROOT / "docs").glob("*.md"))]
     in_order = [f"docs/{name}" for name in linked + names if name in names]
-    every = dict.fromkeys([README, INDEX, *in_order, RUST])
+    every = dict.fromkeys([README, INDEX, *in_order, *BESIDE_EXAMPLES, RUST])
     return [page for page in every if page not in TRANSLATIONS.values()]
 
 

@@ -137,8 +137,8 @@ const GUIDES = {
   locks: /^(write\n){6}$/,
   'lost-locks': /^(write\n){3}$/,
   once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
-  'paid-apis': /^(complete\n){2}$/,
-  plans: /^2\n$/,
+  '../examples/paid_api/README': /^(complete\n){2}$/,
+  '../examples/plans/README': /^2\n$/,
   'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\n$/s,
   values: /^db-1:5432\nroute db-1:5432\n$/,
 }
@@ -155,7 +155,7 @@ for (const [guide, printed] of Object.entries(GUIDES)) {
       const writeReport = write
       const routeTo = (target) => { console.log('route', target); process.exit() } // ends a watch`
     const code = [prologue, ...blocks(guide).map((snippet) => `{\n${snippet}}`)].join('\n')
-    const ended = await run(patient(`guide-${guide}`, code), hosts).ended
+    const ended = await run(patient(`guide-${guide.replaceAll('/', '-')}`, code), hosts).ended
     assert.equal(ended.code, 0)
     assert.match(ended.output, printed)
   })

@@ -35,7 +35,7 @@ PAGES = [
     if page.stem
     not in ("everyday", "frameworks", "migration", "shutdown", "tls-and-acls", "transactions", "tutorial")
     and not page.stem.endswith(".zh-CN")
-]
+] + ["../examples/paid_api/README", "../examples/plans/README"]
 SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
     for page in PAGES
@@ -227,7 +227,7 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
     asyncio.run(run(code))
 
 
-@pytest.mark.parametrize("page", ["cli", "operations", "servers"])
+@pytest.mark.parametrize("page", ["cli", "operations", "runbook"])
 @pytest.mark.unix("a shell")
 def test_the_commands_run(sandbox: Sandbox, client: Client, page: str, tmp_path: Path) -> None:
     client.once("/jobs/report").run(lambda: None, TIMEOUT)  # the job that the runbook pauses

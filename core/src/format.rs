@@ -1,7 +1,7 @@
 //! The versions of the formats in which zkcoord stores its own data, and the error for bytes that it cannot read.
 //!
 //! Every format begins with its version. A change of the bytes or of their meaning needs the next number, and the code goes on
-//! reading all earlier ones. docs/znodes.md lists them.
+//! reading all earlier ones. ZNODES.md lists them.
 
 use crate::error::{Error, ErrorCode};
 

@@ -1,4 +1,4 @@
-// A gateway to a paid API. All its processes share the API's quotas. See docs/paid-apis.md.
+// A gateway to a paid API. All its processes share the API's quotas. See README.md in this folder.
 //
 //     npx tsc --module nodenext --target es2023 --types node --rootDir . gateway.mts
 //     UPSTREAM_URL=https://api.example.com/complete PORT=8000 node gateway.mjs

@@ -1,4 +1,4 @@
-"""A gateway to a paid API. All its processes share the API's quotas. See docs/paid-apis.md.
+"""A gateway to a paid API. All its processes share the API's quotas. See README.md in this folder.
 
 UPSTREAM_URL=https://api.example.com/complete PORT=8000 python gateway.py
 curl localhost:8000 -H 'Tenant: ada' -d '{"prompt": "Hello", "max_tokens": 500}'

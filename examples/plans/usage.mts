@@ -1,4 +1,4 @@
-// Calls per day and tokens per month, in each customer's time zone. See docs/plans.md.
+// Calls per day and tokens per month, in each customer's time zone. See README.md in this folder.
 
 import { type Client, CounterOverflowError, keyPath, type WindowCounter } from 'zkcoord'
 

@@ -144,7 +144,7 @@ fn a_second_writer_does_not_hide_a_restore_while_the_client_waits_for_a_silent_a
     restore_with_a_second_writer(true, &format!(",{}", silent.local_addr().unwrap()));
 }
 
-/// The procedure of docs/operations.md for a single server.
+/// The procedure of docs/runbook.md for a single server.
 #[test]
 fn a_client_recovers_at_an_emptied_server_whose_renamed_snapshot_keeps_tokens_growing() {
     let server = start(1);
@@ -168,7 +168,7 @@ fn a_client_recovers_at_an_emptied_server_whose_renamed_snapshot_keeps_tokens_gr
     assert_eq!(client.counter("/kept").get().wait().unwrap(), 7);
 }
 
-/// The procedure of docs/operations.md for an ensemble.
+/// The procedure of docs/runbook.md for an ensemble.
 #[test]
 fn a_raised_epoch_keeps_tokens_growing_and_does_not_hide_the_restore() {
     let raise_epoch = |data: &Path, epoch: u64| {

@@ -15,7 +15,7 @@ from zkcoord.object_info import ObjectInfo
 LOCKS = ("mutex", "rw_lock", "election")
 # The kinds that live in a node's data, which a lock or a job at the same path leaves alone.
 DATA = ("value", "counter", "striped_counter", "window_counter", "rate_limiter")
-# The directory of a job's key (docs/znodes.md).
+# The directory of a job's key (ZNODES.md).
 JOB_KEY: re.Pattern[str] = re.compile(r"/key[=%#][^/]*$")
 
 _COMMANDS = {

@@ -1,4 +1,4 @@
-"""Reads the holders and waiters at a path, wherever its kind of object keeps them (docs/znodes.md)."""
+"""Reads the holders and waiters at a path, wherever its kind of object keeps them (ZNODES.md)."""
 
 from __future__ import annotations
 

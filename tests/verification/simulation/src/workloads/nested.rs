@@ -1,7 +1,7 @@
 //! Different recipes at nested paths: data at `/orders/N`, and a lock, a job or a counter below it.
 //!
 //! An acknowledged write stays until a caller deletes or replaces it, although the servers are deleting the empty directories meanwhile.
-//! The exceptions are those of docs/znodes.md: another client has deleted the directory, or a guarded set could not add its marker.
+//! The exceptions are those of ZNODES.md: another client has deleted the directory, or a guarded set could not add its marker.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
