@@ -12,7 +12,6 @@ from zoneinfo import ZoneInfo
 
 import pytest
 import zkcoord
-from conftest import eventually
 from cronsim import CronSim
 from zkcoord import _zkcoord
 
@@ -62,13 +61,6 @@ def test_daylight_saving_time_has_the_same_effect(time, eve):
 def test_the_deliberate_differences(ours, same):
     rest = ("Europe/Berlin", datetime(2027, 3, 27, 23, tzinfo=UTC), 12)
     assert _zkcoord.Once.scheduled_times(ours, *rest) == _zkcoord.Once.scheduled_times(same, *rest)
-
-
-def test_an_ambiguous_expression_is_logged_once(client, caplog):
-    for days in ("? * 2-6", "? * 2-6", "1-7 * MON"):
-        client.once("/job", schedule=f"0 0 9 {days}")
-    assert eventually(lambda: "+MON" in caplog.text)
-    assert caplog.text.count("MON-FRI in Quartz") == 1
 
 
 @pytest.mark.parametrize("option", ["schedule", "tz"])

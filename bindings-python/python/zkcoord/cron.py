@@ -15,7 +15,7 @@ def scheduled_times(schedule: str, count: int, *, tz: str | None = None) -> list
     """Returns the next ``count`` times of a schedule, at most 10,000, in the zone ``tz`` or in UTC.
 
     Raises:
-        InvalidArgument: An argument is invalid.
+        InvalidArgument: An argument is invalid, or the expression is ambiguous.
     """
     if type(count) is not int or not 1 <= count <= _MAX_COUNT:
         raise _arguments.invalid("count", count, f"must be an integer from 1 to {_MAX_COUNT}", "value")
@@ -27,5 +27,5 @@ def scheduled_times(schedule: str, count: int, *, tz: str | None = None) -> list
 
 
 def schedule_ambiguity(schedule: str) -> str | None:
-    """Returns advice if Quartz or Spring would read a valid expression differently. ``client.once`` logs the same."""
+    """Returns advice if Quartz or Spring would read an expression differently. ``client.once`` refuses those."""
     return _zkcoord.Once.schedule_ambiguity(_arguments.text("schedule", schedule))

@@ -1,14 +1,11 @@
 //! Parses cron expressions, and handles the differences between the dialects of crontab, Quartz and Spring.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use croner::Cron;
 use croner::parser::{CronParser, FixedTimeRule, Year};
-use parking_lot::Mutex;
 
 use super::fields::{FIELDS, explain};
-use crate::context::{Context, PerClient};
 use crate::error::{Error, Result};
 use crate::util::debug::debug_fields;
 
@@ -26,6 +23,22 @@ pub(super) struct Expression {
 debug_fields!(Expression, text);
 
 impl Expression {
+    /// Parses an expression that a program has given.
+    ///
+    /// # Errors
+    /// Those of [`parse`](Expression::parse); `INVALID_ARGUMENT` if Quartz or Spring would run the job on other days.
+    pub(super) fn parse_unambiguous(given: &str) -> Result<Expression> {
+        let expression = Expression::parse(given)?;
+        match expression.ambiguity() {
+            Some(advice) => {
+                Err(Error::invalid_argument("schedule", given, format!("is ambiguous: {advice}")))
+            }
+            None => Ok(expression),
+        }
+    }
+
+    /// Parses an expression, even an ambiguous one, which an earlier release may have stored.
+    ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the text is no cron expression, or names a day that does not exist.
     pub(super) fn parse(given: &str) -> Result<Expression> {
@@ -75,7 +88,8 @@ impl Expression {
     }
 }
 
-/// Returns the advice that [`Once::schedule`](crate::Once::schedule) logs if Quartz or Spring would read a valid expression differently.
+/// Returns the advice with which [`Once::schedule`](crate::Once::schedule) refuses an expression that Quartz or Spring would read
+/// differently.
 ///
 /// # Examples
 /// ```
@@ -149,34 +163,6 @@ fn with_weekday_names(field: &str, sunday: usize) -> Option<String> {
         Some(days.collect::<Option<Vec<_>>>()?.join("-") + suffix)
     };
     Some(field.split(',').map(named).collect::<Option<Vec<_>>>()?.join(","))
-}
-
-/// The expressions that this client has already warned about, so that a program that recreates its job for every call is warned
-/// only once.
-#[derive(Debug, Default)]
-pub(super) struct Warnings(Mutex<BTreeSet<Arc<str>>>);
-
-impl PerClient for Warnings {
-    fn for_client(_: &Context) -> Warnings {
-        Warnings::default()
-    }
-}
-
-impl Warnings {
-    const MAX_REMEMBERED: usize = 1000;
-
-    /// Warns about an ambiguous expression, once.
-    pub(super) fn log(&self, expression: &Expression) {
-        let Some(advice) = expression.ambiguity() else { return };
-        let mut logged = self.0.lock();
-        if logged.len() == Warnings::MAX_REMEMBERED {
-            logged.clear();
-        }
-        if logged.insert(expression.text.clone()) {
-            drop(logged);
-            tracing::warn!(schedule = &*expression.text, "the schedule is ambiguous: {advice}");
-        }
-    }
 }
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::Once;
-use super::expression::{Expression, Warnings};
+use super::expression::Expression;
 use super::key;
 use super::policy::Policy;
 use super::recurrence::Recurrence;
@@ -78,6 +78,8 @@ impl Once {
     /// run, or if a time has come since the last run began. No run is early, and one run makes up for all missed times. A changed
     /// schedule counts from its first use.
     ///
+    /// An expression that means other days in Quartz or Spring, such as `0 0 9 ? * 2-6`, is invalid. The error says how to write it.
+    ///
     /// # Examples
     /// ```no_run
     /// # fn example(client: zkcoord::Client) {
@@ -89,10 +91,7 @@ impl Once {
         if self.keyed || self.every.is_some() {
             self.refuse("schedule", expression, "a job with a schedule has no period and no key");
         }
-        self.schedule = self.accept(Expression::parse(expression));
-        if let (Some(expression), Ok(context)) = (&self.schedule, self.context.get()) {
-            context.shared::<Warnings>().log(expression);
-        }
+        self.schedule = self.accept(Expression::parse_unambiguous(expression));
         self
     }
 
