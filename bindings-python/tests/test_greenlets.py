@@ -267,3 +267,28 @@ def test_a_handler_that_exits_again_does_not_end_the_grace_period(sandbox: Sandb
     """
     _run(sandbox, library, program)
     assert "checkpoint" in sandbox.children("")
+
+
+@pytest.mark.parametrize(
+    ("library", "register"),
+    [("gevent", "gevent.signal_handler"), ("gevent", "signal.signal"), ("eventlet", "signal.signal")],
+)
+def test_an_exit_in_a_signal_handler_stops_a_job_but_its_own_exit_counts(
+    sandbox: Sandbox, library: str, register: str
+) -> None:
+    program = f"""
+        import contextlib, os, signal, {library}
+        {register}(signal.SIGTERM, lambda *_: sys.exit(0))
+        def interrupted():
+            os.system("(sleep 0.2; kill $PPID) &")
+            time.sleep(20)
+        def finished():
+            time.sleep(0.01)
+            sys.exit(0)
+        for work in (interrupted, finished):
+            job = client.once("/jobs", key=work.__name__, attempts=1)
+            with contextlib.suppress(SystemExit):
+                job.run(work)
+            print(job.run(lambda: "again"))
+    """
+    assert _run(sandbox, library, program) == "again\nNone\n"

@@ -29,7 +29,7 @@ def is_shutdown(exception: object, earlier: BaseException | None) -> bool:
     """Returns ``True`` if the exception ends the process because of Ctrl-C or another signal to shut down."""
     cause: BaseException | None = exception if isinstance(exception, SystemExit | KeyboardInterrupt) else None
     while cause is not None and cause is not earlier:
-        if isinstance(cause, KeyboardInterrupt) or any(map(_has_shutdown_signal, _signal_handlers(cause))):
+        if isinstance(cause, KeyboardInterrupt) or _comes_from_shutdown_signal(cause):
             return True
         cause = cause.__context__
     return False
@@ -42,13 +42,30 @@ def is_stop_request(exception: BaseException, earlier: BaseException | None) -> 
     return isinstance(exception, cancelled) or is_shutdown(exception, earlier)
 
 
+def _comes_from_shutdown_signal(exception: BaseException) -> bool:
+    """Returns ``True`` also for an exit from outside the job whose signal is unknown."""
+    numbers = [_signal_number(handler) for handler in _signal_handlers(exception)]
+    if known := {number for number in numbers if number is not None}:
+        return not known.isdisjoint(_SHUTDOWN_SIGNALS)
+    return isinstance(exception, SystemExit) and (bool(numbers) or _comes_from_another_greenlet(exception))
+
+
+def _comes_from_another_greenlet(exception: BaseException) -> bool:
+    """Returns ``True`` if the exception was thrown into a suspended greenlet, as gevent does with a handler's exit."""
+    return any(
+        frame.f_code.co_name.rpartition(".")[2] == "switch"
+        and frame.f_globals.get("__name__", "").startswith(("gevent.", "eventlet."))
+        for frame, _ in traceback.walk_tb(exception.__traceback__)
+    )
+
+
 def _signal_handlers(exception: BaseException) -> list[FrameType]:
     """Returns the frames of the signal handlers that the exception has passed through."""
     frames = (frame for frame, _ in traceback.walk_tb(exception.__traceback__))
     return [frame for caller, frame in pairwise(frames) if _handles_a_signal(frame, caller)]
 
 
-def _has_shutdown_signal(handler: FrameType) -> bool:
+def _signal_number(handler: FrameType) -> int | None:
     """Reads the signal's number from the argument before the frame. Any other number may be an exit code."""
     names, packed, _, values = inspect.getargvalues(handler)
     arguments = [values[name] for name in names[: handler.f_code.co_argcount] if name in values]
@@ -56,7 +73,7 @@ def _has_shutdown_signal(handler: FrameType) -> bool:
         arguments += values[packed]
     before_frame = takewhile(lambda value: not isinstance(value, FrameType), arguments)
     numbers = [value for value in before_frame if isinstance(value, int)]
-    return bool(numbers) and numbers[-1] in _SHUTDOWN_SIGNALS
+    return numbers[-1] if numbers else None
 
 
 def _handles_a_signal(frame: FrameType, caller: FrameType) -> bool:
