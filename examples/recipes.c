@@ -140,8 +140,8 @@ static void job(void) {
     zkcoord_turn *turn;
     check(zkcoord_once_options_set_every(options, 24 * 3600 * 1000, &err));
     check(zkcoord_once_new_with_options(client, "/examples/daily", options, &daily, &err));
-    check(zkcoord_once_begin(daily, 0, &turn, &err));
-    zkcoord_guard *guard = zkcoord_turn_guard(turn); /* NULL if it is not our turn */
+    check(zkcoord_once_begin(daily, -1, &turn, &err)); /* stands by while another host runs it */
+    zkcoord_guard *guard = zkcoord_turn_guard(turn);   /* NULL if it is not our turn */
     if (guard) {
         check(zkcoord_turn_start(turn, false, &err)); /* so that a close waits for the job */
         printf("report %" PRIu64 "\n", zkcoord_guard_token(guard));

@@ -64,7 +64,7 @@ fn value(client: &Client) -> Result<()> {
 
 fn job(client: &Client) -> Result<()> {
     let job = client.once("/examples/daily").every(24 * 60 * MINUTE);
-    if let Ok(run) = job.begin().timeout(Duration::ZERO).wait()? {
+    if let Ok(run) = job.begin().wait()? {
         println!("report {}", run.guard().token());
         run.succeed().wait()?;
     }

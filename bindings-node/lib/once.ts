@@ -26,7 +26,7 @@ export interface OnceOptions {
   /**
    * Runs the job once for each time of a cron expression, like `'0 2 1 * *'`. It is due if it has never run, or if one of these
    * times has come since the last run began. {@link Once.serve} runs it at these times. Any other call up to a minute
-   * before one of them first waits for it, if its timeout allows that.
+   * before one of them first waits for it, if its timeout allows that. An expression that means other days in Quartz or Spring is refused.
    */
   schedule?: string | undefined
   /** The IANA name of the schedule's time zone, like `'Europe/Berlin'`. Default `'UTC'`. */
@@ -100,7 +100,7 @@ export class Once {
    *
    * @param fn - the job; its argument is the guard of the job's lock, with the fencing token and the signal of a loss
    * @param options - `timeout` in milliseconds: the time to stand by while another client runs the job, to take over if that
-   *   fails; default 0. `signal`, which ends this wait; a job that has started is not affected
+   *   fails. By default, until the next run is due; 0 skips a job that is running. `signal`, which ends this wait; a job that has started is not affected
    * @returns the result of `fn`, or `null` if it was not called
    * @throws the exception of `fn`; {@link LockLostError} if the lock was lost while `fn` ran, so that another client may run the job
    *   again; {@link IndeterminateError} if no server confirms the success within the session timeout; otherwise the errors of {@link Once.begin}
@@ -113,7 +113,7 @@ export class Once {
    */
   async run<T>(fn: (guard: Guard) => T | PromiseLike<T>, options?: CallOptions): Promise<T | null> {
     check.callable('fn', fn)
-    const checked = beginOptions(options)
+    const checked = callOptions(options)
     const run = await this.#begin(checked)
     if (checked.signal?.aborted) {
       await passOn(run)
@@ -168,11 +168,11 @@ export class Once {
   /**
    * Asks for the turn to run the job. For jobs that are no function; otherwise use {@link Once.run}.
    *
-   * @param options - `timeout` in milliseconds: the time to wait for the outcome while another client runs the job; default 0. `signal`
+   * @param options - as for {@link Once.run}
    * @returns the turn, which has a `guard` if this client is to run the job, and otherwise tells `why` not
    * @throws {@link AcquireTimeoutError} if the servers do not answer in time; {@link ConnectionLostError} with a timeout of 0 and
-   *   no connection; with `on: 'start'` {@link IndeterminateError} if the start may have been recorded;
-   *   {@link BadDataError} if another program wrote the record; {@link NotAuthorizedError},
+   *   no connection, or without a timeout if no server answers for `connectTimeout`; with `on: 'start'` {@link IndeterminateError} if
+   *   the start may have been recorded; {@link BadDataError} if another program wrote the record; {@link NotAuthorizedError},
    *   {@link QuotaExceededError}, {@link ClosedError}, {@link InvalidArgumentError}; the signal's reason
    *
    * @example
@@ -186,7 +186,7 @@ export class Once {
   async begin(options?: CallOptions): Promise<Turn> {
     const caller = {}
     Error.captureStackTrace(caller, Once.prototype.begin)
-    const turn = new Turn(await this.#begin(beginOptions(options)))
+    const turn = new Turn(await this.#begin(callOptions(options)))
     if (!turn.guard) watchTurn(turn, ['guard', 'why', 'by', 'since'], caller)
     return turn
   }
@@ -358,12 +358,6 @@ export class Turn {
 
 advise(Once, { acquire: 'job.run((guard) => ...) calls a function if the job is due' })
 advise(Turn, { release: 'turn.guard.release() gives the turn up, and turn.succeed() reports a success' })
-
-function beginOptions(options: CallOptions | undefined): CheckedCallOptions {
-  // The default sets no deadline, so that a worker that loops over jobs outlives a close.
-  const { timeout, ...limits } = callOptions(options)
-  return { timeout: options?.timeout === undefined ? 0 : timeout, ...limits }
-}
 
 /** Withdraws the turn of an aborted call. */
 async function passOn(turn: OnceRun | OtherRun): Promise<void> {

@@ -71,13 +71,13 @@ scenario('a job that the signal of serve() aborts uses no attempt', async ({ cli
   assert.equal(await (await client()).once('/job', options).run(() => 'again', { timeout: TIMEOUT }), 'again')
 })
 
-scenario('a client does not wait for a run that is under way, or takes over if it fails', async ({ client }) => {
+scenario('a client stands by for a run that is under way, unless its timeout is 0', async ({ client }) => {
   const [mine, other] = [(await client()).once('/job'), (await client()).once('/job')]
   const failing = await mine.begin()
   assert(failing.guard?.isHeld && failing.why === undefined)
-  assert.equal(await other.run(() => assert.fail()), null)
-  assert.equal((await other.begin()).why, 'running')
-  const standby = other.run(() => 'taken over', { timeout: TIMEOUT })
+  assert.equal(await other.run(() => assert.fail(), { timeout: 0 }), null)
+  assert.equal((await other.begin({ timeout: 0 })).why, 'running')
+  const standby = other.run(() => 'taken over')
   await failing[Symbol.asyncDispose]()
   assert.equal(await standby, 'taken over')
   assert.equal((await mine.begin()).why, 'done')

@@ -110,14 +110,20 @@ def test_blocking_is_answered_by_try_acquire(client: Client) -> None:
             lock.acquire(blocking=False)
         with pytest.raises(TypeError, match=r"try_acquire\(\) has no argument 'blocking': it never waits"):
             lock.try_acquire(blocking=False)
-        with pytest.raises(TypeError, match=r"by name: timeout=5|first argument is the number of permits"):
+        with pytest.raises(TypeError, match=r"by name: (timeout=5|use try_acquire)"):
             lock.acquire(True, 5)
+
+
+def test_a_semaphore_takes_its_permits_only_by_name(client: Client) -> None:
+    semaphore: Any = client.semaphore("/s", permits=10)
+    with pytest.raises(TypeError, match="by name: permits=5 or timeout=5"):
+        semaphore.acquire(5)
 
 
 def test_the_awaited_methods_answer_in_the_same_way(client: Client) -> None:
     semaphore: Any = aio.Semaphore(client.semaphore("/s", permits=3)._native, client, "/s")
-    with pytest.raises(TypeError, match="no argument 'blocking'"):
-        semaphore.acquire(True)
+    with pytest.raises(TypeError, match="by name: permits=2 or timeout=2"):
+        semaphore.acquire(2)
     with pytest.raises(TypeError, match="no argument 'blocking'"):
         asyncio.run(semaphore.try_acquire(False))
 

@@ -3,6 +3,7 @@ import re
 import signal
 import threading
 from collections.abc import Callable, Iterator
+from contextlib import nullcontext
 from datetime import UTC, datetime, timedelta
 
 import pytest
@@ -18,20 +19,20 @@ def _fail() -> None:
 def test_a_job_runs_once_for_all_clients(sandbox: Sandbox, client: Client) -> None:
     jobs = [one.once("/jobs/report", every=3600) for one in (client, sandbox.client())]
     before = datetime.now(UTC) - timedelta(seconds=1)
-    with jobs[0] as turn:
+    with jobs[0].begin() as turn:
         assert turn
         assert (turn.why, turn.by, turn.since) == (None, None, None)
         assert turn.guard.token > 0
-        with jobs[1] as other:
-            assert not other
-            assert (other.why, other.guard) == ("running", None)
+        other = jobs[1].begin(timeout=0)
+        assert not other
+        assert (other.why, other.guard) == ("running", None)
     for job in jobs:
         assert job.run(_fail) is None
-        with job as turn:
-            assert not turn
-            assert turn.why == "done"
-            assert before < turn.since < datetime.now(UTC)
-            assert turn.by.endswith(f":{os.getpid()}")
+        turn = job.begin()
+        assert not turn
+        assert turn.why == "done"
+        assert before < turn.since < datetime.now(UTC)
+        assert turn.by.endswith(f":{os.getpid()}")
     assert repr(jobs[0]) == "<zkcoord.Once /jobs/report>"
 
 
@@ -71,7 +72,7 @@ def test_a_run_that_counts_from_its_start_is_never_repeated(client: Client) -> N
 
 def test_a_turn_that_is_withdrawn_does_not_count(client: Client) -> None:
     job = client.once("/newsletter", on="start")
-    with job as turn:
+    with job.begin() as turn:
         assert turn
         turn.withdraw()
     assert job.run(lambda: 42) == 42
@@ -89,8 +90,9 @@ def test_a_client_that_stands_by_takes_over_from_a_process_that_dies(
     assert running.stdout is not None
     assert running.stdout.readline() == "running\n"
     job = client.once("/job")
-    assert job.run(_fail) is None
-    standby = Background(lambda: job.run(lambda: "made up for", timeout=TIMEOUT))
+    assert job.run(_fail, timeout=0) is None
+    standby = Background(lambda: job.run(lambda: "made up for"))
+    sandbox.await_children("/job/lock", 2)
     running.send_signal(signal.SIGKILL)
     sandbox.expire_holder("/job/lock")
     assert standby.finish() == "made up for"
@@ -107,13 +109,14 @@ def test_a_run_whose_lock_was_lost_does_not_count(sandbox: Sandbox, client: Clie
     assert job.run(lambda: True)
 
 
-def test_threads_may_enter_the_same_job(client: Client) -> None:
+def test_threads_may_ask_for_the_same_job(client: Client) -> None:
     jobs, entered = client.once("/job"), threading.Barrier(4, timeout=TIMEOUT)
 
     def ask() -> bool:
-        with jobs as turn:
+        turn = jobs.begin(timeout=0)
+        with turn or nullcontext():
             entered.wait()
-            return bool(turn)
+        return bool(turn)
 
     assert sorted(one.finish() for one in [Background(ask) for _ in range(4)]) == [False] * 3 + [True]  # type: ignore[type-var]
 
@@ -135,6 +138,7 @@ async def _async() -> None: ...
         (lambda client: client.once("/job", key=""), 'key ""'),
         (lambda client: client.once("/job", schedule=5), "schedule 5"),
         (lambda client: client.once("/job", schedule="0 0 30 2 *"), "names no day"),
+        (lambda client: client.once("/job", schedule="0 0 9 ? * 2-6"), "MON-FRI in Quartz"),
         (lambda client: client.once("/job", schedule="@daily", tz="Berlin"), 'tz "Berlin"'),
         (lambda client: client.once("/job", on="end"), 'on \'end\': must be "success" or "start"'),
         (lambda client: client.once("/job").run(None), "fn None: must be callable"),
@@ -155,8 +159,8 @@ def test_a_damaged_record_gives_a_value_or_bad_data(sandbox: Sandbox, client: Cl
     for job, record in {"/odd": b"once 1 done 70000000000000000 0 0 a\0b", "/bad": b"once 1 \xff\0"}.items():
         sandbox.observer.create(sandbox.root + job)
         sandbox.observer.create(sandbox.root + job + "/record", record)
-    with client.once("/odd") as turn:
-        assert (turn.by, f"{turn.since:%Y}") == ("a\0b", "9000")
+    turn = client.once("/odd").begin()
+    assert (turn.by, f"{turn.since:%Y}") == ("a\0b", "9000")
     with pytest.raises(zkcoord.BadData, match="/bad"):
         client.once("/bad").run(_fail)
 

@@ -40,18 +40,13 @@ def test_a_job_is_given_up_paused_triggered_and_resumed(client: zkcoord.Client) 
     assert job.begin(TIMEOUT).why == "done"
 
 
-async def test_a_pause_warns_about_what_looks_like_a_duration(
-    sandbox: Sandbox, client: zkcoord.Client
-) -> None:
-    client.once("/job").run(lambda: None, TIMEOUT)
+async def test_a_pause_refuses_what_looks_like_a_duration(sandbox: Sandbox, client: zkcoord.Client) -> None:
+    client.once("/job").run(lambda: None)
     async with aio.connect(sandbox.hosts) as other:
-        with pytest.warns(RuntimeWarning, match=r"stays paused until resume\(\)") as caught:
-            client.once("/job").pause(timedelta(hours=1))
-            await other.once("/job").pause(3600)
-            client.once("/job").pause(timeout=TIMEOUT)
-            await other.once("/job").pause(timeout=TIMEOUT)
-    assert [warning.filename for warning in caught] == [__file__] * 2
-    assert client.once("/job").status().paused
+        for job in (client.once("/job"), other.once("/job")):
+            with pytest.raises(TypeError, match="positional"):
+                job.pause(timedelta(hours=1))
+    assert not client.once("/job").status().paused
 
 
 def test_other_guards_have_no_time(client: zkcoord.Client) -> None:

@@ -22,7 +22,7 @@ def is_done(client: Client, path: str) -> bool:
 def test_the_exit_code_of_a_job_decides(client: Client, code: int | str | None, counts: bool) -> None:
     with pytest.raises(SystemExit):
         client.once("/run").run(lambda: sys.exit(code))
-    with pytest.raises(SystemExit), client.once("/block"):
+    with pytest.raises(SystemExit), client.once("/block").begin():
         sys.exit(code)
     assert is_done(client, "/run") is is_done(client, "/block") is counts
 
@@ -35,14 +35,14 @@ async def test_it_decides_in_asyncio(
         with pytest.raises(SystemExit):
             await other.once("/run").run(lambda: sys.exit(code))
         with pytest.raises(SystemExit):
-            async with other.once("/block"):
+            async with await other.once("/block").begin():
                 sys.exit(code)
     assert is_done(client, "/run") is is_done(client, "/block") is counts
 
 
 @pytest.mark.unix("signals")
 def test_a_job_that_exits_after_ctrl_c_has_failed(client: Client) -> None:
-    with pytest.raises(SystemExit), client.once("/job"):
+    with pytest.raises(SystemExit), client.once("/job").begin():
         try:
             signal.default_int_handler(signal.SIGINT, None)
         except KeyboardInterrupt:
@@ -95,12 +95,24 @@ def test_a_job_that_a_signal_handler_ends_has_failed(client: Client, handler: Ca
     assert not is_done(client, "/job")
 
 
+@pytest.mark.unix("signals")
+def test_an_exit_for_an_unknown_signal_uses_no_attempt(client: Client) -> None:
+    job = client.once("/job", attempts=1)
+    before = signal.signal(signal.SIGTERM, _forgets_its_arguments)
+    try:
+        with pytest.raises(SystemExit):
+            job.run(lambda: signal.raise_signal(signal.SIGTERM))
+    finally:
+        signal.signal(signal.SIGTERM, before)
+    assert job.run(lambda: "ran") == "ran"
+
+
 @pytest.mark.unix("fork")
 def test_the_exit_of_a_forked_child_is_not_the_end_of_the_job(sandbox: Sandbox, client: Client) -> None:
     program = sandbox.run_python("""
         import warnings
         warnings.simplefilter("ignore", DeprecationWarning)  # of fork() with threads
-        with zkcoord.connect(hosts) as client, client.once("/job"):
+        with zkcoord.connect(hosts) as client, client.once("/job").begin():
             if os.fork() == 0:
                 sys.exit(0)
             sys.exit(f"the child ended with {os.wait()[1]}")

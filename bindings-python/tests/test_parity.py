@@ -1,6 +1,7 @@
 """The blocking and the asyncio API have the same objects, members, parameters and defaults."""
 
 import inspect
+import re
 from collections.abc import Callable
 from typing import Any
 
@@ -29,6 +30,8 @@ ONLY_AIO = {
 }
 # Classes that exist only because of how asyncio works.
 AIO_CLASSES = {"Awaiting", "CancelOnLoss"}
+
+AWAITABLE = re.compile(r"^(?:Awaiting\[|Coroutine\[Any, Any, )(.*)\]$")
 
 # The methods that do not wait, and so are not awaited.
 NOT_AWAITED = {
@@ -149,7 +152,7 @@ def test_functions_have_the_same_parameters() -> None:
 def test_methods_that_wait_are_awaitable(name: str) -> None:
     for method, function in _public_methods(getattr(aio, name)).items():
         returns = inspect.signature(function).return_annotation
-        awaitable = inspect.iscoroutinefunction(function) or str(returns).startswith("Awaiting[")
+        awaitable = inspect.iscoroutinefunction(function) or AWAITABLE.fullmatch(str(returns)) is not None
         assert awaitable is (method not in NOT_AWAITED.get(name, set())), f"{name}.{method}"
 
 
@@ -159,6 +162,4 @@ def test_results_are_the_same(name: str) -> None:
     for method in blocking.keys() & awaited.keys():
         ours = str(inspect.signature(blocking[method]).return_annotation)
         theirs = str(inspect.signature(awaited[method]).return_annotation)
-        assert ours == theirs.removeprefix("Awaiting[").removesuffix(
-            "]" if theirs.startswith("Awaiting[") else ""
-        ), f"{name}.{method}"
+        assert ours == AWAITABLE.sub(r"\1", theirs), f"{name}.{method}"

@@ -370,9 +370,7 @@ def test_the_interpreter_waits_for_a_running_callback(sandbox: Sandbox) -> None:
     assert program.returncode == 0
 
 
-@pytest.mark.parametrize(
-    "block", ["mutex('/a')", "mutex('/a').acquire()", "once('/a')", "once('/a').begin()"]
-)
+@pytest.mark.parametrize("block", ["mutex('/a')", "mutex('/a').acquire()", "once('/a').begin()"])
 def test_a_signal_during_the_last_statement_of_a_block_releases_the_lock(sandbox, block):
     program = sandbox.run_python(f"""
         import _thread

@@ -215,13 +215,13 @@ class Once : public detail::AsyncHandle<zkcoord_once, zkcoord_once_free> {
 public:
     /**
      * Calls `job(guard)`, unless the job has been run or another client runs it, and returns whether it was called. If it throws,
-     * the run has failed, and the next client that asks runs the job. While another client runs the job, this waits for the
-     * timeout, to take over if that client fails. Throws what begin(), Turn::start() and Turn::succeed() throw.
+     * the run has failed, and the next client that asks runs the job. While another client runs the job, this stands by
+     * as begin() does. Throws what begin(), Turn::start() and Turn::succeed() throw.
      *
      * If the job returns a future, this calls its `get()` while the lock is held. If it returns a coroutine or an awaitable that
      * has not finished, the run has failed, and this throws Status::invalid_argument.
      */
-    template <class Job> bool run(Job job, Timeout timeout = std::chrono::milliseconds(0)) {
+    template <class Job> bool run(Job job, Timeout timeout = {}) {
         return take_turn(job, [&] { return begin(timeout); });
     }
 
@@ -241,8 +241,7 @@ public:
 
 #if defined(__cpp_lib_jthread)
     /** Like run(job, timeout). Throws Status::cancelled if the token is asked to stop before the job starts. */
-    template <int = 0, class Job>
-    bool run(std::stop_token stop, Job job, Timeout timeout = std::chrono::milliseconds(0)) {
+    template <int = 0, class Job> bool run(std::stop_token stop, Job job, Timeout timeout = {}) {
         return take_turn(job, [&] { return begin(stop, timeout); });
     }
 
@@ -261,11 +260,14 @@ public:
     void leave() const noexcept { zkcoord_once_leave(capi()); }
 
     /**
-     * Asks for the turn to run the job. While another client runs it, this waits for the timeout, to take over if that client
-     * fails. Throws Status::timeout if the servers do not answer in time, and Status::bad_data if the job's record was written by
-     * another program. With Counted::start it throws Status::indeterminate if the start may have been recorded.
+     * Asks for the turn to run the job. While another client runs it, this stands by, to take over if that client fails: for
+     * the timeout, or without one until the next run is due. A timeout of 0 skips a job that is running.
+     *
+     * Throws Status::timeout if the servers do not answer in time, or without a timeout Status::connection_lost if none answers
+     * for the connect timeout. Throws Status::bad_data if the job's record was written by another program.
+     * With Counted::start it throws Status::indeterminate if the start may have been recorded.
      */
-    Turn begin(Timeout timeout = std::chrono::milliseconds(0)) { return result<Turn>(zkcoord_once_begin, timeout); }
+    Turn begin(Timeout timeout = {}) { return result<Turn>(zkcoord_once_begin, timeout); }
 
     /** Starts begin(). */
     template <class Done> auto begin_async(Timeout timeout, Done &&done) {
@@ -274,7 +276,7 @@ public:
 
 #if defined(__cpp_lib_jthread)
     /** Waits as begin() does. Throws Status::cancelled if the token is asked to stop first, and withdraws the turn. */
-    Turn begin(std::stop_token stop, Timeout timeout = std::chrono::milliseconds(0)) {
+    Turn begin(std::stop_token stop, Timeout timeout = {}) {
         auto turn = detail::wait_or_stop<Turn>(stop, [&](auto done) { return begin_async(timeout, std::move(done)); });
         if (!turn || !stop.stop_requested()) return turn;
         turn.withdraw_async({}, [](Outcome<void>) {});

@@ -231,16 +231,18 @@ static void a_job_runs_once_unless_it_throws() {
     auto client = Client::connect(hosts), other = Client::connect(hosts, zkcoord::Options().identity("other"));
     auto mine = client.once("/job", OnceOptions().every(24h)), theirs = other.once("/job", OnceOptions().every(24h));
     CHECK(throws(Status::timeout, [&] { mine.run([](Guard &) { throw zkcoord::Error(Status::timeout, "failed"); }); }));
+    std::future<bool> standby;
     {
         auto turn = theirs.begin_async(30s, use_future).get();
         CHECK(turn && turn.guard().is_held() && turn.why().empty() && turn.by().empty());
-        auto running = mine.begin();
+        auto running = mine.begin(0s);
         CHECK(!running && running.why() == "running" && running.by() == "other" &&
               running.since().time_since_epoch() > 1h);
-        CHECK(!mine.run([](Guard &) { CHECK(!"called"); }));
+        CHECK(!mine.run([](Guard &) { CHECK(!"called"); }, 0s));
+        standby = std::async(std::launch::async, [&] { return mine.run([](Guard &guard) { guard.check(); }); });
+        EVENTUALLY(client.mutex("/job/lock").inspect().contenders.size() == 2);
     }
-    bool called = false;
-    CHECK(mine.run([&](Guard &guard) { called = guard.is_held(); }, 30s) && called);
+    CHECK(standby.get());
     CHECK(theirs.begin().why() == "done");
     theirs.forget();
     auto again = theirs.begin();
@@ -250,7 +252,7 @@ static void a_job_runs_once_unless_it_throws() {
     auto starts = client.once("/job", OnceOptions().key("a").counted(zkcoord::Counted::start));
     starts.begin().withdraw();
     starts.begin().withdraw_async({}, use_future).get();
-    CHECK(named(starts.begin()) && !named(starts.begin()));
+    CHECK(named(starts.begin()) && !named(starts.begin(0s)));
     auto leap = other.once("/leap", OnceOptions().schedule("0 9 29 2 *").tz("Asia/Tokyo"));
     const auto never = leap.status();
     CHECK(never.overdue && !never.last_success && !never.duration && !never.by);
@@ -262,7 +264,7 @@ static void a_job_runs_once_unless_it_throws() {
     std::stop_source stop;
     {
         auto turn = mine.begin(stop.get_token(), 30s);
-        CHECK(turn && theirs.begin(stop.get_token()).why() == "running");
+        CHECK(turn && theirs.begin(stop.get_token(), 0s).why() == "running");
     }
     stop.request_stop();
     CHECK(throws(Status::cancelled, [&] { (void)mine.begin(stop.get_token()); }));

@@ -4,17 +4,16 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Literal, Self
+from typing import Literal
 
-from zkcoord._interpreter.skipped_turn import SkippedTurn
+from zkcoord._operations.advice import BlockAdvice
 
 
 @dataclass(frozen=True, slots=True)
-class NoTurn(SkippedTurn):
+class NoTurn(BlockAdvice):
     """The answer to a client that is not to run a job, which is false. Made by ``once.begin()``.
 
-    Like the :class:`Turn` that others get, it may be entered by ``with``, and by ``async with``. The block still
-    runs, so one that never examines its turn ends with a ``RuntimeWarning``.
+    Unlike a :class:`Turn`, it cannot be entered: ``with`` raises ``TypeError``, because its block would run the job.
 
     Attributes:
         why: ``"running"`` if another client runs the job, ``"done"`` if it has been run, ``"paused"``, or with
@@ -35,17 +34,4 @@ class NoTurn(SkippedTurn):
         return None
 
     def __bool__(self) -> Literal[False]:
-        self._note_examined()
         return False
-
-    def __enter__(self) -> Self:
-        return self
-
-    def __exit__(self, *exception: object) -> None:
-        self._end_block(*exception)
-
-    async def __aenter__(self) -> Self:
-        return self
-
-    async def __aexit__(self, *exception: object) -> None:
-        self._end_block(*exception)

@@ -7,11 +7,10 @@ from datetime import timedelta
 from typing import Self, TypeVar
 
 from zkcoord._arguments import functions
-from zkcoord._blocking.block import Block
 from zkcoord._interpreter.bare_guards import ends_bare_turn
 from zkcoord._interpreter.signals import after_signals
 from zkcoord._operations.block_exit import reporting_success
-from zkcoord._operations.once import OnceOperations, TurnOperations, warns_about_a_duration
+from zkcoord._operations.once import OnceOperations, TurnOperations
 from zkcoord.guard import Guard
 from zkcoord.job_status import JobStatus
 from zkcoord.no_turn import NoTurn
@@ -19,28 +18,24 @@ from zkcoord.no_turn import NoTurn
 _T = TypeVar("_T")
 
 
-class Once(OnceOperations, Block["Turn | NoTurn"]):
+class Once(OnceOperations):
     """A job that runs at most once per period, time of a schedule, or key, over all clients.
 
-    Made by ``client.once(path)``. ``with once as turn:`` is short for ``with once.begin() as turn:``.
+    Made by ``client.once(path)``.
 
     Example::
 
-        with client.once("/jobs/report", every=86400) as turn:
-            if turn:
-                write_report(fence=turn.guard.token)
-            else:
-                print(f"{turn.why} by {turn.by} since {turn.since}")
+        client.once("/jobs/report", every=86400).run(write_report)
     """
 
-    def run(self, fn: Callable[[], _T], timeout: float | timedelta | None = 0) -> _T | None:
-        """Calls ``fn()``, unless the job has been run or another client runs it.
+    def run(self, fn: Callable[[], _T], timeout: float | timedelta | None = None) -> _T | None:
+        """Calls ``fn()``, unless the job has been run. While another client runs it, this waits for the outcome.
 
         Args:
             fn: The job. If it raises, the run has failed, and the next client that asks runs the job. Its own
                 ``sys.exit(0)`` is a success.
-            timeout: The seconds to stand by while another client runs the job, to take over if that fails. ``None``: no
-                limit.
+            timeout: The seconds to stand by while another client runs the job, to take over if that fails. ``None``:
+                until the next run is due; 0: skip a job that is running.
 
         Returns:
             The result of ``fn``, or ``None`` if it was not called.
@@ -95,30 +90,31 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         run.result()
 
     def begin(
-        self, timeout: float | timedelta | None = 0, *, wait_for_schedule: bool = False
+        self, timeout: float | timedelta | None = None, *, wait_for_schedule: bool = False
     ) -> Turn | NoTurn:
         """Asks for the turn to run the job. One round trip if it is done, and about five otherwise.
 
         Args:
             timeout: As for :meth:`run`.
-            wait_for_schedule: ``True`` waits for a scheduled time that is up to a minute away, even beyond the
-                timeout, as ``zkcoord once`` does. For programs that cron starts by a clock that may be ahead.
+            wait_for_schedule: ``True`` waits for a scheduled time that is up to a minute away even if the timeout is
+                shorter, as ``zkcoord once`` does. For programs that cron starts by a clock that may be ahead.
 
         Returns:
             A :class:`Turn` if this client is to run the job, to be entered by ``with``. Otherwise a
-            :class:`~zkcoord.NoTurn`, which is false, and tells why.
+            :class:`~zkcoord.NoTurn`, which is false, tells why, and cannot be entered.
 
         Raises:
             AcquireTimeout: The servers did not answer within the timeout.
-            ConnectionLost: There is no connection, and the timeout is 0.
+            ConnectionLost: No server has answered for the client's ``connect_timeout``, and there is no timeout. With
+                a timeout of 0: there is no connection.
             Indeterminate: With ``on="start"``: the start may have been recorded, although the job has not run.
             BadData: The node of the record was written by another program.
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
 
         Example::
 
-            with client.once("/jobs/report", every=86400).begin(timeout=3600) as turn:
-                if turn:  # at once, or because the host that ran the job has died
+            if turn := client.once("/jobs/report", every=86400).begin():
+                with turn:
                     write_report(fence=turn.guard.token)
         """
         answer = self._begin(timeout, wait_for_schedule).wait()
@@ -165,8 +161,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """
         self._forget(timeout).wait()
 
-    @warns_about_a_duration
-    def pause(self, timeout: float | timedelta | None = None) -> None:
+    def pause(self, *, timeout: float | timedelta | None = None) -> None:
         """Pauses the job on all hosts, until :meth:`resume`.
 
         Once this has returned, only :meth:`trigger` starts a run. One that is under way finishes. Each key is paused
@@ -174,7 +169,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
 
         Args:
             timeout: The seconds that the servers may take. ``None``: no limit; 0: try once. It is not the length of
-                the pause, so passing it by position causes a warning.
+                the pause.
 
         Raises:
             InvalidArgument: No job has been run or served at this path. Nothing is created.
@@ -222,9 +217,6 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """
         self._trigger(timeout).wait()
 
-    def _acquire_for_block(self) -> Turn | NoTurn:
-        return self.begin()
-
 
 class Turn(TurnOperations[Guard]):
     """The turn to run a job, which is true. Made by ``once.begin()``. No other client runs the job meanwhile.
@@ -254,9 +246,9 @@ class Turn(TurnOperations[Guard]):
 
         Example::
 
-            with client.once("/jobs/newsletter", key="2026-12", on="start") as turn:
-                if turn and not os.path.exists("newsletter.html"):
-                    turn.withdraw()
+            turn = client.once("/jobs/newsletter", key="2026-12", on="start").begin()
+            if turn and not os.path.exists("newsletter.html"):
+                turn.withdraw()
         """
         self._withdraw(timeout).wait()
 

@@ -5,8 +5,13 @@ from unittest.mock import create_autospec
 import pytest
 from zkcoord import aio
 
+# These have the method only to refuse.
+ENTERED = sorted(
+    {name for name in aio.__all__ if hasattr(getattr(aio, name), "__aenter__")} - {"Once", "NoTurn"}
+)
 
-@pytest.mark.parametrize("name", [name for name in aio.__all__ if hasattr(getattr(aio, name), "__aenter__")])
+
+@pytest.mark.parametrize("name", ENTERED)
 async def test_an_autospec_can_be_entered_and_passes_exceptions_on(name: str) -> None:
     mock = create_autospec(getattr(aio, name), instance=True)
     with pytest.raises(KeyError):

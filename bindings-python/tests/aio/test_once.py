@@ -12,24 +12,23 @@ async def _fail() -> object:
     raise LookupError("the job failed")
 
 
-async def test_a_job_runs_once(client: aio.Client) -> None:
+async def test_a_job_runs_once(sandbox: Sandbox, client: aio.Client) -> None:
     job = client.once("/jobs", key="2026-11-30")
     with pytest.raises(LookupError):
         await job.run(_fail)
-    async with job as turn:
-        assert turn
+    turn = await job.begin()
+    assert turn
+    async with turn:
         assert turn.guard.is_held
-        async with job.begin() as other:
-            assert not other
-            assert other.why == "running"
-        standby = asyncio.create_task(job.run(_fail, timeout=TIMEOUT))
-        await asyncio.sleep(0)
-    assert not await standby
-    async with job as turn:
-        assert turn.why == "done"
+        other = await job.begin(timeout=0)
+        assert not other
+        assert other.why == "running"
+        standby = asyncio.create_task(job.begin())
+        assert await eventually(lambda: len(sandbox.children("/jobs/key=2026-11-30/lock")) == 2)
+    assert (await standby).why == "done"
     assert (await job.status()).last_success
     await job.forget()
-    async with job as turn:
+    async with await job.begin() as turn:
         assert turn
         await turn.withdraw()
     assert await job.run(lambda: 42) == 42

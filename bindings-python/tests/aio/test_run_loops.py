@@ -76,7 +76,7 @@ async def test_a_cancelled_close_still_gives_the_grace_period(sandbox, client):
 
 
 async def test_a_close_in_a_child_task_does_not_wait_for_its_job(client):
-    async with client.once("/job") as turn:
+    async with await client.once("/job").begin() as turn:
         await asyncio.create_task(client.close())
         turn.guard.check()
 

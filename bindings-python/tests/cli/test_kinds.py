@@ -68,7 +68,8 @@ FINAL = {
     "counter /it delete": each(["counter"], '"value": 0}'),
     "value /it delete": each(["value", "counter:text"], '"deleted": true'),
     "revoke --force /it": each(HELD, '"identity": "owner"'),
-    "once --every 1d /it -- true": each([*LOCKS, *DATA], "acquired") | each(["once"], '"why": "running"', 75),
+    "once --every 1d --timeout 0 /it -- true": each([*LOCKS, *DATA], "acquired")
+    | each(["once"], '"why": "running"', 75),
     # None: the command waits for the holder, as the tests of that command show.
     "once --forget /it": {"once": None},
     "elect /it -- true": each([*DATA, "once"], "acquired") | dict.fromkeys(LOCKS),

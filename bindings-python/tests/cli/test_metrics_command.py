@@ -121,7 +121,7 @@ def test_jobs_and_counters_are_reported(sandbox: Sandbox, client: Client) -> Non
     striped = client.striped_counter("/striped")
     striped.add(7)
     striped.flush()
-    with client.once("/running"):
+    with client.once("/running").begin():
         out = call(sandbox, "metrics", "/").out
     ended = done.status().last_success
     assert ended

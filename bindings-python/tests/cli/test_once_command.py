@@ -33,12 +33,12 @@ def test_a_command_runs_once_per_key(sandbox: Sandbox) -> None:
 def test_other_hosts_do_not_run_it_meanwhile_and_take_over_if_it_is_killed(sandbox: Sandbox) -> None:
     running = Running(sandbox, *JOB, "--identity", "web-1", "--", "sh", "-c", "echo began; exec sleep 60")
     assert running.line() == "began"
-    ran = run(sandbox, *JOB, "--json", "--", "echo", "ran")
+    ran = run(sandbox, *JOB, "--timeout", "0", "--json", "--", "echo", "ran")
     skipped = json.loads(ran.err)
     assert ran.code == 75
     assert set(skipped) == {"event", "why", "by", "since"}
     assert (skipped["event"], skipped["why"], skipped["by"]) == ("skipped", "running", "web-1")
-    standby = Running(sandbox, *JOB, "--timeout", str(TIMEOUT), "--", "echo", "made up for")
+    standby = Running(sandbox, *JOB, "--", "echo", "made up for")
     sandbox.await_children("/job/lock", 2)
     running.signal(signal.SIGKILL)
     sandbox.expire_holder("/job/lock")
@@ -115,31 +115,49 @@ def test_the_status_of_a_job_with_a_schedule_is_shown_until_it_is_forgotten(sand
 def test_a_command_that_starts_early_waits_for_its_time(sandbox: Sandbox) -> None:
     due = int(time.time()) + 4
     schedule = time.strftime("%S %M %H * * *", time.gmtime(due))
-    assert int(run(sandbox, "once", "--schedule", schedule, "/job", "--", "date", "+%s").out) >= due
+    assert (
+        int(run(sandbox, "once", "--schedule", schedule, "--tz", "UTC", "/job", "--", "date", "+%s").out)
+        >= due
+    )
 
 
 def test_the_next_times_need_no_server_and_no_path(sandbox: Sandbox) -> None:
-    words = ["once", "--hosts", "", "--schedule", "0 0 9 ? * 6L", "--tz", "Asia/Tokyo", "--next", "3"]
+    words = ["once", "--hosts", "", "--schedule", "0 0 9 ? * SATL", "--tz", "Asia/Tokyo", "--next", "3"]
     shown = call(sandbox, *words)
     assert re.fullmatch(r"(Sat \S+ 09:00:00 \+0900\n){3}", shown.out)
-    assert (shown.code, "FRIL in Quartz" in shown.err) == (0, True)
+    refused = call(sandbox, *words, "--schedule", "0 0 9 ? * 6L")
+    assert (shown.code, refused.code, "FRIL in Quartz" in refused.err) == (0, 64, True)
     assert len(json.loads(call(sandbox, *words, "--json").out)["next"]) == 3
     assert "required: PATH" in call(sandbox, "once", "--status").err
 
 
+@pytest.mark.parametrize(("zone", "code"), [("UTC0", 0), ("JST-9", 64), ("GMT0BST,M3.5.0/1,M10.5.0", 64)])
+def test_a_schedule_needs_a_zone_unless_the_host_is_in_utc(
+    sandbox: Sandbox, monkeypatch: pytest.MonkeyPatch, zone: str, code: int
+) -> None:
+    monkeypatch.setenv("TZ", zone)
+    job = ["once", "--schedule", "@yearly", "--skip-ok", "/job"]
+    ran = run(sandbox, *job, "--", "true")
+    assert (ran.code, "needs --tz" in ran.err) == (code, bool(code))
+    assert run(sandbox, *job, "--tz", "UTC", "--", "true").code == 0
+
+
 def test_a_time_older_than_the_max_delay_is_skipped(sandbox: Sandbox) -> None:
-    ran = run(sandbox, "once", "--schedule", "0 9 29 2 *", "--max-delay", "1s", "/job", "--", "true")
+    ran = run(
+        sandbox, "once", "--schedule", "0 9 29 2 *", "--tz", "UTC", "--max-delay", "1s", "/job", "--", "true"
+    )
     assert (ran.code, "older than --max-delay" in ran.err) == (75, True)
     assert call(sandbox, "once", "--status", "/job").code == 0
     assert "not run yet" in call(sandbox, "ls", "/").out
 
 
+@pytest.mark.parametrize("limit", ["--timeout", "--connect-timeout"])
 def test_silent_servers_are_not_taken_for_another_host_that_runs_it(
-    sandbox: Sandbox, client: Client, kit: Kit
+    sandbox: Sandbox, client: Client, kit: Kit, limit: str
 ) -> None:
-    with client.once("/job", every=86400), kit.proxy(sandbox.zookeeper.host(0)) as proxy:
+    with client.once("/job", every=86400).begin(), kit.proxy(sandbox.zookeeper.host(0)) as proxy:
         hosts = ["--hosts", proxy.address + sandbox.root]
-        standby = Running(sandbox, *JOB, *hosts, *SHORT_SESSION, "--timeout", "4", "--", "true")
+        standby = Running(sandbox, *JOB, *hosts, *SHORT_SESSION, limit, "4", "--", "true")
         sandbox.await_children("/job/lock", 2)
         proxy.stall()
         assert standby.finish().code == 69
@@ -153,7 +171,7 @@ def test_silent_servers_are_not_taken_for_another_host_that_runs_it(
         (["--every", "-1"], "more than 0: '-1'"),
         (["--every", "0"], 'every "0 s"'),
         (["--key", ""], 'key "": must not be empty'),
-        (["--schedule", "0 2 * *"], 'schedule "0 2 * *": must be minute'),
+        (["--schedule", "0 2 * *", "--tz", "UTC"], 'schedule "0 2 * *": must be minute'),
         (["--schedule", "@daily", "--tz", "Berlin"], 'tz "Berlin"'),
         (["--every", "1d", "--tz", "UTC"], "needs a schedule"),
         (["--every", "1d", "--max-delay", "1h"], "needs a schedule"),
@@ -168,7 +186,19 @@ def test_invalid_jobs_are_refused(sandbox: Sandbox, options: list[str], message:
 
 
 def test_an_operator_controls_a_job_that_is_given_up(sandbox: Sandbox) -> None:
-    job = ["once", "--schedule", "0 0 29 2 *", "--attempts", "1", "--identity", "web-1", "/job", "--"]
+    job = [
+        "once",
+        "--schedule",
+        "0 0 29 2 *",
+        "--tz",
+        "UTC",
+        "--attempts",
+        "1",
+        "--identity",
+        "web-1",
+        "/job",
+        "--",
+    ]
     assert run(sandbox, *job, "false").code == 1
     skipped = run(sandbox, *job, "true")
     assert (skipped.code, "given up" in skipped.err) == (75, True)

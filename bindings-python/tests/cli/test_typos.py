@@ -17,7 +17,7 @@ LINES = [
     "lock --try --skip-ok --permits 3 --take 2 /semaphore -- true",
     "once --every 1h --skip-ok --attempts 3 /job -- true",
     "once --schedule '0 3 1 1 *' --tz Europe/Berlin --max-delay 1h --skip-ok /yearly -- true",
-    "once --schedule '0 3 * * *' --next 3",
+    "once --schedule '0 3 * * *' --tz UTC --next 3",
     "once --key v1 --on start /keyed -- true",
     "once --status --key v1 /keyed",
     "once --pause /job",

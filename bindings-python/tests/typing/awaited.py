@@ -42,7 +42,7 @@ async def locks(client: aio.Client) -> None:
     assert_type(client.rw_lock("/rw").read, aio.Mutex)
     assert_type(client.reentrant_mutex("/re"), aio.ReentrantMutex)
     assert_type(await client.semaphore("/s", 3).acquire(permits=2, timeout=5), aio.Guard)
-    assert_type(await client.semaphore("/s", 3).acquire(2, 5.0), aio.Guard)
+    assert_type(await client.semaphore("/s", 3).acquire(permits=2, timeout=5.0), aio.Guard)
     assert_type(await client.semaphore("/s", 3).try_acquire(2), aio.Guard | None)
     assert_type(await client.multi_mutex({"/a", "/b"}).try_acquire(), aio.Guard | None)
 
@@ -87,14 +87,12 @@ async def singletons(
     job = client.once("/job", every=86400)
     assert_type(await job.run(work), float | None)
     assert_type(await job.run(work_async), float | None)
-    async with job as turn:
-        if turn:
+    if turn := await job.begin(timeout=5):
+        async with turn:
             assert_type(turn, aio.Turn)
             assert_type(turn.guard.token, int)
-        else:
-            assert_type(turn, zkcoord.NoTurn)
-    async with job.begin(timeout=5) as turn:
-        assert_type(turn, aio.Turn | zkcoord.NoTurn)
+    else:
+        assert_type(turn, zkcoord.NoTurn)
     async with client.group("/workers").join("web-1", b"ready") as membership:
         assert_type(membership, aio.Membership)
     async for members in client.group("/workers").watch():

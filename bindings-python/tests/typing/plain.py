@@ -45,7 +45,7 @@ def locks(client: zkcoord.Client) -> None:
     assert_type(client.rw_lock("/rw").read, zkcoord.Mutex)
     assert_type(client.reentrant_mutex("/re"), zkcoord.ReentrantMutex)
     assert_type(client.semaphore("/s", 3).acquire(permits=2, timeout=5), zkcoord.Guard)
-    assert_type(client.semaphore("/s", 3).acquire(2, 5.0), zkcoord.Guard)
+    assert_type(client.semaphore("/s", 3).acquire(permits=2, timeout=5.0), zkcoord.Guard)
     assert_type(client.semaphore("/s", 3).try_acquire(2), zkcoord.Guard | None)
     assert_type(client.multi_mutex({"/a", "/b"}).try_acquire(), zkcoord.Guard | None)
 
@@ -85,14 +85,14 @@ def singletons(
     job = client.once("/job", every=86400, on="start")
     assert_type(job, zkcoord.Once)
     assert_type(job.run(work, timeout=5), float | None)
-    with job as turn:
-        if turn:
+    if turn := job.begin():
+        with turn:
             assert_type(turn, zkcoord.Turn)
             assert_type(turn.guard.token, int)
-        else:
-            assert_type(turn, zkcoord.NoTurn)
-            assert_type(turn.why, Literal["running", "done", "paused", "backing_off", "given_up"])
-            assert_type(turn.by, str)
+    else:
+        assert_type(turn, zkcoord.NoTurn)
+        assert_type(turn.why, Literal["running", "done", "paused", "backing_off", "given_up"])
+        assert_type(turn.by, str)
     with client.group("/workers").join("web-1", b"ready") as membership:
         assert_type(membership.is_joined, bool)
     for members in client.group("/workers").watch():

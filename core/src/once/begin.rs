@@ -8,6 +8,8 @@
 //!    the schedule comes soon and within the timeout, wait for it. If no run is due (`policy.rs`), the job is done. So callers
 //!    that ask for a finished job never queue for its mutex.
 //! 2. Acquire the mutex. If another client has it, the job is running there, or that client is at step 3 and will soon have decided.
+//!    A call without a timeout *stands by* in the mutex's queue, but only until the next run is due, and fails in an outage that lasts
+//!    for the connect timeout. Otherwise the calls of a scheduler would pile up.
 //! 3. Read the record, and write it again, unchanged. The `mtime` of that write is the leader's time. If no run was due when the
 //!    caller asked, release the mutex. If the record shows an unfinished run although the mutex was free, that run failed or its
 //!    client died, so it is due again. The first client with a new schedule comes here even if no run is due, and records its
@@ -20,6 +22,7 @@
 //! Every write of the record is one transaction with a check of the mutex's node (`record_node.rs`). So a client that has lost the
 //! mutex changes nothing. `decide.rs` has steps 3 and 4.
 
+use std::future::pending;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
@@ -32,7 +35,8 @@ use super::policy::{Policy, cutoff};
 use super::record::{Progress, Record, system_time};
 use super::skip::{Answer, Skip, SkipReason};
 use super::{Counted, bounded};
-use crate::error::{Error, ErrorCode, Result};
+use crate::context::Context;
+use crate::error::{Error, ErrorCode, Result, shown};
 use crate::locks::acquire::{TRY_TIMEOUT_DIVISOR, try_once};
 use crate::locks::{Guard, Mutex};
 use crate::op::Deadline;
@@ -61,6 +65,9 @@ pub(super) struct Call {
     pub(super) policy: Policy,
     pub(super) counted: Counted,
     deadline: Deadline,
+    /// When a call that stands by stops waiting for other clients. Set by its first read. It does not limit the call's requests, so
+    /// a call that comes just before the next run still takes a free mutex.
+    standby_end: Option<Deadline>,
     /// When the call was made. Whether a run is due is judged at this time, not when the mutex is acquired. Otherwise a client
     /// that waited behind a long run would run the job again.
     pub(super) asked: Instant,
@@ -96,6 +103,7 @@ impl Call {
             policy,
             counted,
             deadline,
+            standby_end: None,
             asked: Instant::now(),
             asked_at: None,
             unused_start: None,
@@ -106,7 +114,13 @@ impl Call {
     /// Decides whether the caller runs the job, and if so records the start of the run (steps 1 to 4).
     pub(super) async fn turn(&mut self) -> Result<Answer> {
         use ErrorCode::{Closed, ConnectionLost, LockLost, SessionExpired, Timeout};
-        let error = match self.ask_through_backoff().await {
+        let (context, stands_by) = (self.nodes.context.clone(), self.stands_by());
+        let answer = tokio::select! {
+            biased;
+            answer = self.ask_through_backoff() => answer,
+            error = long_outage(&context), if stands_by => Err(error),
+        };
+        let error = match answer {
             Ok(answer) => return Ok(answer),
             Err(error) => error,
         };
@@ -130,6 +144,11 @@ impl Call {
         self.asked + pause.map_or(MAX_SLEEP, Duration::from_millis).min(MAX_SLEEP)
     }
 
+    /// Returns whether the call has no timeout, and does not come from `serve`, which rides out outages and never piles up.
+    fn stands_by(&self) -> bool {
+        self.deadline == Deadline::Never && self.policy.serving_since.is_none()
+    }
+
     /// Asks for the turn. If the job is backing off after a failed run, and the back-off ends within the timeout, waits and asks
     /// again, so that this caller takes the run over. Does not wait when called from `serve`, which sleeps in its own loop.
     async fn ask_through_backoff(&mut self) -> Result<Answer> {
@@ -139,8 +158,8 @@ impl Call {
                 return Ok(answer);
             }
             let retry = self.next_call();
-            let has_time = match self.deadline {
-                Deadline::Never => self.policy.serving_since.is_none(),
+            let has_time = match self.standby_end.unwrap_or(self.deadline) {
+                Deadline::Never => self.stands_by(),
                 Deadline::Once => false,
                 Deadline::At(end) => retry + ZERO_TIMEOUT_WAIT <= end,
             };
@@ -183,9 +202,9 @@ impl Call {
             };
             // The mutex was not acquired, so read the job again, with a short new deadline, to find out why. If the cause was an
             // unresponsive server rather than another holder, this read fails too.
-            let soon = || match deadline.is_once() {
-                true => bounded(deadline, &context),
-                false => Deadline::Once.with_timeout_if_once(ZERO_TIMEOUT_WAIT),
+            let soon = || match deadline {
+                Deadline::At(_) => Deadline::Once.with_timeout_if_once(ZERO_TIMEOUT_WAIT),
+                Deadline::Once | Deadline::Never => bounded(deadline, &context),
             };
             match soon().answer(self.read()).await {
                 Ok(RecordStatus::Skip(why, last, control)) => return Ok(Err(self.skip(why, last, control))),
@@ -214,7 +233,7 @@ impl Call {
         match self.deadline {
             _ if self.policy.asks_once => true,
             // For `serve`, wait only briefly here. It does longer waits in its own loop, where a trigger can wake it.
-            Deadline::Never => self.policy.serving_since.is_none() || wait <= CLOCK_SKEW_ALLOWANCE,
+            Deadline::Never => self.stands_by() || wait <= CLOCK_SKEW_ALLOWANCE,
             Deadline::Once => wait <= CLOCK_SKEW_ALLOWANCE,
             Deadline::At(end) => self.asked + wait + ZERO_TIMEOUT_WAIT <= end,
         }
@@ -229,6 +248,7 @@ impl Call {
         let early_by = now.and_then(|now| self.policy.rule.early_by(now));
         let Some(early_by) = early_by.filter(|ms| self.has_time_for(Duration::from_millis(*ms as u64)))
         else {
+            self.note_standby_end(stored.record.as_ref());
             return limit.answer(self.interpret(stored, now)).await;
         };
         let wait = Duration::from_millis(early_by as u64);
@@ -241,7 +261,15 @@ impl Call {
         // Stop sleeping early if the client is closing. The read below then fails with `CLOSED`.
         let _closing = timeout(wait, self.nodes.context.closing()).await;
         (self.asked, self.asked_at) = (Instant::now(), now.map(|now| now + early_by));
+        self.note_standby_end(stored.record.as_ref());
         bounded(self.deadline, &self.nodes.context).answer(self.read()).await
+    }
+
+    fn note_standby_end(&mut self, last: Option<&Record>) {
+        if self.stands_by() && self.standby_end.is_none() {
+            let wait = self.policy.rule.until_following_run(last, self.asked_at.unwrap_or_default());
+            self.standby_end = Some(Deadline::after(wait));
+        }
     }
 
     async fn read(&mut self) -> Result<RecordStatus> {
@@ -311,7 +339,9 @@ impl Call {
             let is_due = self.policy.is_due(last, &stored.control_node.control, cutoff, asked, now);
             self.policy.skip(is_due, last, &stored.control_node.control, asked, now)
         };
-        let Some(schedule) = self.policy.new_schedule(last, history) else { return Ok((skip(None), None)) };
+        let Some(schedule) = self.policy.new_schedule(last, history) else {
+            return Ok((skip(self.policy.zone_cutoff(last, history)), None));
+        };
         let own = self.policy.adopted_at(asked, self.asked);
         let adoptions = self.nodes.adoptions(last).await?;
         Ok(match adoptions.time_of(&schedule) {
@@ -338,11 +368,18 @@ impl Call {
         }
     }
 
-    /// Acquires the job's mutex (step 2). Returns `None` if the call does not wait and another client holds the mutex.
+    /// Acquires the job's mutex (step 2). Returns `None` if another client holds it, and the call does not wait or has stood by
+    /// for long enough.
     async fn acquire(&self) -> Result<Option<Guard>> {
-        match self.deadline.is_once() {
-            true => self.mutex.try_acquire().await,
-            false => self.mutex.acquire().until(self.deadline).await.map(Some),
+        if self.deadline.is_once() {
+            return self.mutex.try_acquire().await;
+        }
+        match self.mutex.acquire().until(self.standby_end.unwrap_or(self.deadline)).await {
+            // Try once more, because the time may have run out before the server has answered.
+            Err(error) if error.code() == ErrorCode::Timeout && self.stands_by() => {
+                self.mutex.try_acquire().timeout(self.nodes.context.options().connect_timeout).await
+            }
+            acquired => acquired.map(Some),
         }
     }
 
@@ -369,4 +406,13 @@ impl Call {
             since: holder.waiting_since,
         }))
     }
+}
+
+/// Waits until no server has answered for the connect timeout, counted from now at the earliest.
+async fn long_outage(context: &Context) -> Error {
+    let limit = context.options().connect_timeout;
+    Deadline::after(Some(limit)).run(pending::<()>()).await;
+    context.supervisor().disconnected_for(limit).await;
+    let message = format!("asking for a job's turn: no server has answered for {}", shown(limit));
+    Error::new(ErrorCode::ConnectionLost, message)
 }

@@ -9,7 +9,8 @@ use crate::work::future::RunningFunction;
 
 impl Once {
     /// Runs `job(guard)` if a run is due, records its success, and returns its result. Returns `None` if the job is done, or if another
-    /// client is still running it after `timeout`, which is that of [`begin`](Once::begin).
+    /// client is still running it after `timeout`, which is that of [`begin`](Once::begin). Pass `None` to stand by until that run
+    /// ends or the next one is due.
     ///
     /// The job must stop when its guard is lost. If it has dropped its guard, it cannot learn of a loss, and is dropped then.
     ///
@@ -21,18 +22,23 @@ impl Once {
     ///
     /// # Examples
     /// ```no_run
-    /// # use std::time::Duration;
     /// # async fn write_report(guard: zkcoord::Guard) -> zkcoord::Result<()> { Ok(()) }
     /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// client.once("/jobs/report").schedule("0 2 * * *").run(write_report, Duration::ZERO).await?;
+    /// client.once("/jobs/report").schedule("0 2 * * *").run(write_report, None).await?;
     /// # Ok(()) }
     /// ```
-    pub async fn run<F, T, E>(&self, job: impl FnOnce(Guard) -> F, timeout: Duration) -> Result<Option<T>, E>
+    pub async fn run<F, T, E>(
+        &self,
+        job: impl FnOnce(Guard) -> F,
+        timeout: impl Into<Option<Duration>>,
+    ) -> Result<Option<T>, E>
     where
         F: Future<Output = Result<T, E>>,
         E: From<Error>,
     {
-        let Ok(run) = self.begin().timeout(timeout).await? else { return Ok(None) };
+        let Ok(run) = self.begin().timeout(timeout.into().unwrap_or(Duration::MAX)).await? else {
+            return Ok(None);
+        };
         let owner = unique_owner();
         run.start(owner, true)?;
         let result = match RunningFunction::new(run.guard(), owner, job) {

@@ -86,7 +86,7 @@ pub use status::JobStatus;
 ///
 /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
 /// let nightly = client.once("/jobs/report").every(Duration::from_secs(24 * 3600));
-/// match nightly.begin().timeout(Duration::ZERO).await? {
+/// match nightly.begin().await? {
 ///     Ok(run) => {
 ///         println!("writing the report with fencing token {}", run.guard().token());
 ///         run.succeed().await?;
@@ -151,16 +151,18 @@ impl Once {
 
     /// Asks for the turn to run the job. Returns the run, or the reason why the caller is to skip it.
     ///
-    /// While another client runs it, this waits for the outcome, and takes over if that client fails or dies. With a
-    /// [timeout](Op::timeout) it then skips with [`SkipReason::Running`]; with a timeout of 0 it does so at once. It also waits for the next
-    /// of a failed job's [attempts](Once::attempts), if that is due within the timeout.
+    /// While another client runs it, this *stands by*: it waits for the outcome, and takes over if that client fails or dies. It also
+    /// waits for the next of a failed job's [attempts](Once::attempts). It skips with [`SkipReason::Running`] or
+    /// [`SkipReason::BackingOff`] if that would outlast the [timeout](Op::timeout), or without one the time until the next run is due.
+    /// With a timeout of 0 it skips at once.
     ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
     /// for at most a minute, or a sixtieth of the time between two runs if that is less. It does so only if the time comes within its
     /// timeout, or with a timeout of 0 within a second.
     ///
     /// # Errors
-    /// `TIMEOUT` if the servers do not answer in time; with a timeout of 0 `CONNECTION_LOST` if there is no connection, and `LOCK_LOST`
+    /// `TIMEOUT` if the servers do not answer in time; without a timeout `CONNECTION_LOST` if none answers for the
+    /// [connect timeout](crate::ClientBuilder::connect_timeout); with a timeout of 0 that if there is no connection, and `LOCK_LOST`
     /// if the session ends meanwhile. No run counts after these. With [`Counted::Start`], `INDETERMINATE` takes their place if the start
     /// may have been recorded; the client takes it back if it reaches a server before its lock is lost. `BAD_DATA` if the record was
     /// written by another program; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
@@ -172,7 +174,7 @@ impl Once {
     /// ```no_run
     /// # use std::time::Duration;
     /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
-    /// // Stands by for an hour, in case the host that runs the job dies.
+    /// // Stands by for an hour at most, in case the host that runs the job dies.
     /// let nightly = client.once("/jobs/report").every(Duration::from_secs(24 * 3600));
     /// match nightly.begin().timeout(Duration::from_secs(3600)).await? {
     ///     Ok(run) => {

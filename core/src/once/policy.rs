@@ -4,6 +4,7 @@
 //! - A scheduled time that is older than `max_delay` is skipped. For the retries of a triggered run, it counts from that run.
 //! - A new schedule counts from its adoption, which is when a client first used it. If a run was already due under the old
 //!   schedule or period, it still takes place.
+//! - Hosts with different rules for a zone reach one local time at different moments. It runs only at the first.
 //! - `serve` keeps the time itself, so it needs none of the allowances for a cron that starts the job early or late.
 //! - A trigger makes one run due, whatever else holds. Otherwise a pause stops all runs.
 //! - With a limit of attempts, a failed run is retried after a back-off, and after the last attempt not until the next time.
@@ -77,6 +78,14 @@ impl Policy {
         let differs =
             |last: &Record| last.every > 0 || history.schedule.as_ref().is_some_and(|old| *old != own);
         last.is_none_or(differs).then_some(own)
+    }
+
+    /// Returns the cutoff for a schedule that is not new: the time that the last run was for by this host's zone rules, if the run
+    /// began before it.
+    pub(super) fn zone_cutoff(&self, last: Option<&Record>, history: &History) -> Option<i64> {
+        let (schedule, last) = self.rule.schedule().zip(last)?;
+        let is_same = last.every == 0 && history.schedule == Some(schedule.encode());
+        schedule.later_equivalent(last.scheduled).filter(|time| is_same && *time > last.began)
     }
 
     /// Returns when the caller adopted its schedule. `asked` and `instant` are the time of the call on the leader's clock and on

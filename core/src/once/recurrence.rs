@@ -3,6 +3,8 @@
 //! A job with a schedule is due if one of its times lies between the beginning of the last run and the call. So no run is early, and
 //! one run makes up for all times that were missed. `record.rs` has the periods of a job that runs `every` so often.
 
+use std::time::Duration;
+
 use super::history::History;
 use super::record::{Progress, Record, scheduled};
 use super::schedule::Schedule;
@@ -77,6 +79,12 @@ impl Recurrence {
             Recurrence::Schedule(schedule) => (schedule.next(last.began)?, schedule.interval(last.began)?),
         };
         Some((time, tolerance(interval)))
+    }
+
+    /// Returns the time from a call at `asked` until the run that follows the one it asks for. `None` if there is no such run.
+    pub(super) fn until_following_run(&self, last: Option<&Record>, asked: i64) -> Option<Duration> {
+        let (time, _) = self.next(&self.run(last, asked, asked, ""))?;
+        Some(Duration::from_millis(time.saturating_sub(asked).max(1) as u64))
     }
 
     /// Returns the time until the next scheduled time, if that is so close that the call is probably meant for it. This happens
@@ -238,6 +246,21 @@ mod tests {
                 "{set_back}"
             );
         }
+    }
+
+    #[test]
+    fn a_call_stands_by_until_the_run_after_its_own() {
+        let (daily, time) = (by("UTC 0 2 * * *"), at("2027-01-09T02:00Z"));
+        let period = Recurrence::Every(DAY);
+        let hours = |rule: &Recurrence, asked: i64| {
+            let wait = rule.until_following_run(Some(&done(rule, None, time)), time + asked * HOUR);
+            wait.map(|wait| wait.as_secs() / 3600)
+        };
+        assert_eq!([1, 23, 24, 49].map(|asked| hours(&daily, asked).unwrap()), [23, 1, 24, 23]);
+        // A call that is an hour early for a period asks for that period's run.
+        assert_eq!([12, 23, 24].map(|asked| hours(&period, asked).unwrap()), [12, 25, 24]);
+        assert_eq!(period.until_following_run(None, 0), Some(Duration::from_secs(24 * 3600)));
+        assert_eq!(hours(&Recurrence::Never, 1), None);
     }
 
     #[test]

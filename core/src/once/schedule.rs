@@ -12,6 +12,10 @@ use crate::error::{Error, Result};
 /// The directory of the system's rules for time zones.
 const ZONEINFO: &str = "/usr/share/zoneinfo";
 
+/// The offsets of two editions of a zone's rules differ by a multiple of the first, and by at most the second, in milliseconds.
+const OFFSET_STEP: i64 = 15 * 60_000;
+const MAX_OFFSET_DIFFERENCE: i64 = 3 * 3_600_000;
+
 /// A time zone.
 #[derive(Clone, Debug)]
 pub(super) struct Zone {
@@ -30,7 +34,7 @@ pub(super) struct Schedule {
 /// seconds. Needs no client.
 ///
 /// # Errors
-/// `INVALID_ARGUMENT` if the expression or the zone is invalid.
+/// `INVALID_ARGUMENT` if the expression is invalid or ambiguous, or the zone is unknown.
 ///
 /// # Examples
 /// ```
@@ -44,7 +48,8 @@ pub fn scheduled_times(
     tz: &str,
     after: SystemTime,
 ) -> Result<impl Iterator<Item = (SystemTime, i32)> + use<>> {
-    let schedule = Schedule { expression: Expression::parse(expression)?, zone: Zone::named(tz)? };
+    let schedule =
+        Schedule { expression: Expression::parse_unambiguous(expression)?, zone: Zone::named(tz)? };
     let after = after.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     let mut time = i64::try_from(after.as_millis()).unwrap_or(i64::MAX);
     Ok(std::iter::from_fn(move || {
@@ -97,6 +102,14 @@ impl Schedule {
     /// Returns the distance between the two scheduled times that surround `time`.
     pub(super) fn interval(&self, time: i64) -> Option<i64> {
         Some(self.next(time)? - self.latest(time)?)
+    }
+
+    /// Returns the time that a host with other rules for the zone has meant by `recorded`, if that is later by this host's rules.
+    /// A time that is not one of this host's counts as its nearest, and as the later of two that are equally near.
+    pub(super) fn later_equivalent(&self, recorded: i64) -> Option<i64> {
+        let (before, after) = (self.latest(recorded)?, self.next(recorded)?);
+        let shift = after - recorded;
+        (shift <= (recorded - before).min(MAX_OFFSET_DIFFERENCE) && shift % OFFSET_STEP == 0).then_some(after)
     }
 
     /// Returns the zone and the expression, like `Europe/Berlin 30 2 * * *`.
@@ -183,6 +196,24 @@ pub(super) mod tests {
             }
         }
         assert_eq!(Schedule::decode("UTC 0 0/1 * * *").unwrap().encode(), "UTC 0 0-23/1 * * *");
+    }
+
+    #[test]
+    fn a_time_by_other_rules_counts_as_the_nearest_own_one() {
+        for (times, recorded, meant) in [
+            ("0 2", "01:00", Some("02:00")),
+            ("0 2", "01:30", Some("02:00")),
+            ("0 */2", "01:00", Some("02:00")),
+            ("0 2", "02:00", None),
+            ("0 2", "03:00", None),
+            ("0 *", "01:00", None),
+            ("0 2", "01:07", None),
+            ("0 12", "02:00", None),
+        ] {
+            let schedule = Schedule::decode(&format!("America/Vancouver {times} * * *")).unwrap();
+            let time = |time| at(&format!("2020-01-09T{time}-08"));
+            assert_eq!(schedule.later_equivalent(time(recorded)), meant.map(time), "{times} {recorded}");
+        }
     }
 
     #[test]

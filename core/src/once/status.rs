@@ -77,7 +77,8 @@ impl JobStatus {
             let adopted = policy.new_schedule(last, history).and_then(|schedule| {
                 adoptions.time_of(&schedule).or(last.map(|_| policy.adopted_at(now, Instant::now())))
             });
-            let cutoff = adopted.and_then(|adopted| cutoff(last, history, adopted));
+            let cutoff = adopted
+                .map_or_else(|| policy.zone_cutoff(last, history), |adopted| cutoff(last, history, adopted));
             JobStatus::of(
                 last.cloned(),
                 history.clone(),

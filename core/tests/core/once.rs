@@ -1,9 +1,10 @@
 //! Jobs that run once per period or per key, over all clients.
 
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use crate::support::{
     DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, expire_while_cut_off, is_waiting, lose_while_cut_off,
+    started,
 };
 use zkcoord::{Client, Counted, ErrorCode, Once, OnceRun, Skip, SkipReason, State};
 use zkcoord_testkit::eventually;
@@ -94,11 +95,55 @@ fn a_client_that_waited_for_a_run_longer_than_the_period_does_not_repeat_it() {
     let sandbox = Sandbox::new();
     let job = sandbox.client().once("/job").every(Duration::from_secs(4));
     let long = run(&job);
-    let mut waiting = job.begin();
+    let mut waiting = job.begin().timeout(TIMEOUT);
     assert!(waiting.wait_for(Duration::from_secs(5)).is_none());
     long.succeed().wait().unwrap();
     assert!(matches!(waiting.wait_for(TIMEOUT), Some(Ok(Err(Skip { why: SkipReason::Done, .. })))));
     run(&job).succeed().wait().unwrap();
+}
+
+#[test]
+fn calls_without_a_timeout_do_not_pile_up_behind_a_run_that_hangs() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let second = Duration::from_secs(1);
+    for job in [client.once("/every").every(second), client.once("/schedule").schedule("* * * * * *")] {
+        let _hanging = run(&job);
+        for mut call in started((0..3).map(|_| job.begin())) {
+            let answer = call.wait_for(TIMEOUT);
+            assert!(matches!(answer, Some(Ok(Err(Skip { why: SkipReason::Running, .. })))), "{answer:?}");
+        }
+        sandbox.await_children(&format!("{}/lock", job.path().unwrap()), 1);
+    }
+}
+
+#[test]
+fn a_call_without_a_timeout_runs_the_job_even_if_the_next_run_is_due_before_the_server_answers() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let job = sandbox.client_through(&proxy).once("/job").every(Duration::from_millis(1));
+    proxy.delay(Duration::from_millis(10));
+    for _ in 0..3 {
+        job.begin().wait().unwrap().unwrap().succeed().wait().unwrap();
+    }
+}
+
+#[test]
+fn a_call_without_a_timeout_fails_once_no_server_has_answered_for_the_connect_timeout() {
+    let sandbox = Sandbox::new();
+    let (proxy, limit) = (sandbox.proxy(), Duration::from_secs(3));
+    let hosts = format!("{}{}", proxy.address(), sandbox.root);
+    let job = Client::builder(hosts).connect_timeout(limit).connect().wait().unwrap().once("/job");
+    let _running = run(&sandbox.client().once("/job"));
+    let mut standby = job.begin();
+    assert!(standby.wait_for(limit + DEADLINE).is_none());
+    let cut = Instant::now();
+    proxy.refuse(true);
+    proxy.cut();
+    for mut call in started([job.begin()]).into_iter().chain([standby]) {
+        assert_eq!(call.wait_for(TIMEOUT).unwrap().unwrap_err().code(), ErrorCode::ConnectionLost);
+        assert!(cut.elapsed() >= limit);
+    }
 }
 
 #[test]

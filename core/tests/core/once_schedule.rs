@@ -4,7 +4,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use crate::once::{ask, connect, run};
 use crate::support::{Sandbox, TIMEOUT};
-use zkcoord::{Counted, JobStatus, Once, Skip, SkipReason, WorkOutcome, thread_owner};
+use zkcoord::{Counted, ErrorCode, JobStatus, Once, Skip, SkipReason, WorkOutcome, thread_owner};
 use zkcoord_testkit::eventually;
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
@@ -194,6 +194,40 @@ fn a_changed_schedule_counts_from_its_first_use() {
     run(&old).succeed().timeout(TIMEOUT).wait().unwrap();
     old.forget().timeout(TIMEOUT).wait().unwrap();
     assert!(sandbox.observer.data(&sandbox.path("/job/record.schedules")).unwrap().is_none());
+}
+
+#[test]
+fn a_local_time_does_not_run_again_on_a_host_whose_zone_rules_reach_it_later() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let job = client.once("/job").schedule(daily(HOUR / 6));
+    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+    let next_due = status(&job).next_due.unwrap();
+    let write = |earlier_by: Duration| {
+        let time = since_1970(next_due - DAY - earlier_by).as_millis();
+        let record = format!("once 1 done {time} {time} 0 other");
+        sandbox.observer.set(&sandbox.path("/job/record"), record.as_bytes()).unwrap();
+    };
+    write(HOUR);
+    assert!(matches!(ask(&job), Err(Skip { why: SkipReason::Done, .. })));
+    assert_eq!((status(&job).next_due, status(&job).overdue), (Some(next_due), false));
+    write(DAY + HOUR);
+    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+}
+
+#[test]
+fn an_ambiguous_schedule_is_refused_but_one_that_is_stored_is_read() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    for (ambiguous, advice) in [("0 0 9 ? * 2-6", "MON-FRI in Quartz"), ("0 0 9 1-7 * MON", "+MON")] {
+        let error = client.once("/job").schedule(ambiguous).begin().wait().unwrap_err();
+        assert!(error.code() == ErrorCode::InvalidArgument && error.message().contains(advice), "{error}");
+    }
+    let job = client.once("/job").schedule("0 0 9 ? * TUE-SAT");
+    run(&job).succeed().timeout(TIMEOUT).wait().unwrap();
+    let next_due = status(&job).next_due;
+    sandbox.observer.set(&sandbox.path("/job/record.history"), b"runs 1 - - - UTC 0 0 9 ? * 2-6").unwrap();
+    assert_eq!(status(&client.once("/job")).next_due, next_due);
 }
 
 #[test]

@@ -57,11 +57,13 @@ exported! {
     /// the server's answers: one round trip if the job is done, and about five otherwise.
     ///
     /// While another client runs the job, this waits for the outcome until `timeout_ms` expires, and takes over if that client
-    /// fails or dies. With 0 it does not. A call up to a minute before a scheduled time first waits for that time.
+    /// fails or dies. With a negative timeout it waits at most until the next run is due, and with 0 not at all. A call up to a
+    /// minute before a scheduled time first waits for that time, if its timeout allows that.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the servers do not answer in time, with ZKCOORD_STATUS_BAD_DATA if the job's
     /// record was written by another program, and with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the
-    /// server refuses. If runs count from their start, it fails with ZKCOORD_STATUS_INDETERMINATE if the start may have been
+    /// server refuses. With a negative timeout, it fails with ZKCOORD_STATUS_CONNECTION_LOST if no server answers for the
+    /// connect timeout. If runs count from their start, it fails with ZKCOORD_STATUS_INDETERMINATE if the start may have been
     /// recorded.
     #[must_use]
     fn zkcoord_once_begin(once: Option<&zkcoord_once>, timeout_ms: i64) -> *mut zkcoord_turn {

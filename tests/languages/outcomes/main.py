@@ -67,7 +67,7 @@ class Cell:
         if self.when == "at_once":
             return self.job.run(self.work, timeout=None)
         # `run` passes no guard, so only a block can learn of a loss.
-        with self.job as turn:
+        with self.job.begin() as turn:
             return self.work(turn.guard)
 
     def run(self):

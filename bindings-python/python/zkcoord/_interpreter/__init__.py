@@ -4,7 +4,7 @@ These files decide an outcome:
 
 - ``success.py``: whether a job that ends in ``sys.exit`` has succeeded, was stopped or has failed. It assumes that a
   signal handler's frame is in the traceback, and still holds the signal's number and the interrupted frame. It errs
-  if a job calls its own signal handler.
+  if a job calls its own signal handler. It assumes that gevent and eventlet suspend a greenlet in a ``switch`` method.
 - ``entered.py``: which guard the end of ``with lock:`` releases. It assumes that ``with`` and the exit stacks load
   ``__exit__`` just before they call ``__enter__``, on the same thread.
 - ``signals.py``: whether a block releases its lock if a signal arrives as it ends. It assumes that pending handlers
@@ -15,12 +15,10 @@ These files decide an outcome:
 - ``task_groups.py``: whether a task counts as cancelled already when its lock is lost. It replaces ``task.cancel``,
   and assumes two private names of ``TaskGroup``. It can go once we require Python 3.13.
 
-These decide only a message, unless the program turns warnings into errors:
+This decides only a message, unless the program turns warnings into errors:
 
 - ``stack.py``: the line that a warning names, and whether a dropped guard or a re-entry gets one. It assumes that a
   frame keeps its ``id()`` while it runs, and that ``__del__`` has no calling frame once the program has ended.
-- ``skipped_turn.py``: the warning that a block has ignored its turn. It assumes the names of the bytecode
-  instructions that load variables, and that ``isinstance`` reads ``__class__``.
 
 These decide neither an outcome nor a warning:
 

@@ -134,9 +134,25 @@ class DecoratorAdvice:
             raise TypeError("locked() returns a decorator: use inspect(), which lists the holders")
 
 
+class BlockAdvice:
+    """The base of a job and of a skipped turn, which cannot be entered because ``with`` cannot skip its block."""
+
+    __slots__ = ()
+
+    if not TYPE_CHECKING:
+
+        def __enter__(self, *_: object) -> NoReturn:
+            raise TypeError(
+                f"a {type(self).__name__} cannot be entered, because the block would run on every host: use "
+                "job.run(fn), or write `if turn := job.begin():` and enter the turn below it"
+            )
+
+        __exit__ = __aenter__ = __aexit__ = __enter__
+
+
 def _explaining(acquire: Callable[..., Any]) -> Callable[..., Any]:
     """Returns the method, which explains arguments that it does not have."""
-    takes_permits = "permits" in inspect.signature(acquire).parameters
+    permits = inspect.signature(acquire).parameters.get("permits")
 
     def check(arguments: tuple[object, ...], keywords: dict[str, object]) -> None:
         name = acquire.__qualname__
@@ -146,10 +162,18 @@ def _explaining(acquire: Callable[..., Any]) -> Callable[..., Any]:
                 "it never waits for the lock" if tries else "use try_acquire(), which returns a guard or None"
             )
             raise TypeError(f"{name}() has no argument 'blocking': {advice}")
-        if len(arguments) > 1 and not takes_permits:
+        if arguments and permits and permits.kind is permits.KEYWORD_ONLY:
+            given = arguments[0]
+            advice = (
+                "use try_acquire() in place of 'blocking'"
+                if isinstance(given, bool)
+                else f"permits={given!r} or timeout={given!r}"
+            )
+            raise TypeError(f"{name}() takes its arguments by name: {advice}")
+        if len(arguments) > 1 and not permits:
             raise TypeError(f"{name}() takes its arguments by name: timeout={arguments[1]!r}")
         # As an int, True would acquire one permit.
-        if arguments and isinstance(arguments[0], bool) and takes_permits:
+        if arguments and isinstance(arguments[0], bool) and permits:
             raise TypeError(
                 f"{name}() has no argument 'blocking': its first argument is the number of permits"
             )

@@ -2,23 +2,20 @@
 
 from __future__ import annotations
 
-import functools
-import inspect
 import sys
 from collections.abc import Callable
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Any, Generic, Literal, TypeVar, cast
+from typing import TYPE_CHECKING, Generic, Literal, TypeVar
 
 from zkcoord import _arguments, _zkcoord
-from zkcoord._interpreter.stack import warn_once
 from zkcoord._interpreter.success import is_shutdown, is_success
+from zkcoord._operations.advice import BlockAdvice
 from zkcoord._operations.base import PublicObject, Recipe, public_name
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._operations.run_loop import Run
 from zkcoord._runtime.owner import FunctionScope, enclosing_functions
 from zkcoord.job_status import JobStatus
 
-_Pause = TypeVar("_Pause", bound=Callable[..., Any])
 _Guard = TypeVar("_Guard", bound=GuardOperations)
 _Once = TypeVar("_Once")
 
@@ -54,7 +51,8 @@ class OnceFactory(Generic[_Once]):
                 period early or late, and a late run does not cost the next one.
             schedule: A cron expression, like ``"0 2 1 * *"``. The job is due if it has never run, or if one of these
                 times has come since the last run began. ``serve`` runs it at these times. Any other call up to
-                a minute before one of them first waits for it, if its timeout allows that.
+                a minute before one of them first waits for it, if its timeout allows that. An expression that means
+                other days in Quartz or Spring is refused.
             tz: The IANA name of the schedule's time zone, like ``"Europe/Berlin"``. Default: UTC.
             max_delay: Skips a scheduled time once it is older than this many seconds, even if the job has never
                 run or its run has failed. Default: no limit.
@@ -89,30 +87,7 @@ class OnceFactory(Generic[_Once]):
         return self._once_class(native, self, path if key is None else f"{path} key={key}")
 
 
-def warns_about_a_duration(pause: _Pause) -> _Pause:
-    """Makes ``pause`` warn about a positional timeout, because a rate limiter's ``pause`` takes a duration there."""
-
-    def check(arguments: tuple[object, ...]) -> None:
-        if any(arguments):
-            warn_once(
-                f"the job stays paused until resume(): {arguments[0]!r} is the timeout of the call, and not the "
-                "length of the pause; if that is what you mean, write pause(timeout=...)"
-            )
-
-    @functools.wraps(pause)
-    def call(self: object, *arguments: object, **keywords: object) -> object:
-        check(arguments)
-        return pause(self, *arguments, **keywords)
-
-    @functools.wraps(pause)
-    async def call_async(self: object, *arguments: object, **keywords: object) -> object:
-        check(arguments)
-        return await pause(self, *arguments, **keywords)
-
-    return cast("_Pause", call_async if inspect.iscoroutinefunction(pause) else call)
-
-
-class OnceOperations(Recipe[_zkcoord.Once]):
+class OnceOperations(Recipe[_zkcoord.Once], BlockAdvice):
     """The operations of a job that runs once."""
 
     def leave(self) -> None:

@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from datetime import timedelta
-from typing import Self, TypeVar, overload
+from typing import Any, Self, TypeVar, overload
 
 from zkcoord import _arguments
 from zkcoord._arguments import functions
 from zkcoord._interpreter.bare_guards import ends_bare_turn
 from zkcoord._operations.block_exit import reporting_success
-from zkcoord._operations.once import OnceOperations, TurnOperations, warns_about_a_duration
+from zkcoord._operations.once import OnceOperations, TurnOperations
 from zkcoord.aio._awaiting import Awaiting, is_own_task
-from zkcoord.aio._block import Block
 from zkcoord.aio._bridge import result_of
 from zkcoord.aio._work import failing_if_cancelled_elsewhere, finished
 from zkcoord.aio.guard import Guard
@@ -22,32 +21,28 @@ from zkcoord.no_turn import NoTurn
 _T = TypeVar("_T")
 
 
-class Once(OnceOperations, Block["Turn | NoTurn"]):
+class Once(OnceOperations):
     """A job that runs at most once per period, time of a schedule, or key: :class:`zkcoord.Once` for asyncio.
 
-    Made by ``client.once(path)``. ``async with once as turn:`` is short for ``async with once.begin() as turn:``.
+    Made by ``client.once(path)``.
 
     Example::
 
-        async with client.once("/jobs/report", every=86400) as turn:
-            if turn:
-                await write_report(fence=turn.guard.token)
-            else:
-                print(f"{turn.why} by {turn.by} since {turn.since}")
+        await client.once("/jobs/report", every=86400).run(write_report)
     """
 
     @overload
     async def run(
-        self, fn: Callable[[], Awaitable[_T]], timeout: float | timedelta | None = 0
+        self, fn: Callable[[], Awaitable[_T]], timeout: float | timedelta | None = None
     ) -> _T | None: ...
 
     @overload
-    async def run(self, fn: Callable[[], _T], timeout: float | timedelta | None = 0) -> _T | None: ...
+    async def run(self, fn: Callable[[], _T], timeout: float | timedelta | None = None) -> _T | None: ...
 
     async def run(
-        self, fn: Callable[[], Awaitable[_T]] | Callable[[], _T], timeout: float | timedelta | None = 0
+        self, fn: Callable[[], Awaitable[_T]] | Callable[[], _T], timeout: float | timedelta | None = None
     ) -> _T | None:
-        """Calls ``fn()``, unless the job has been run or another client runs it. As :meth:`zkcoord.Once.run`.
+        """Calls ``fn()``, unless the job has been run. As :meth:`zkcoord.Once.run`.
 
         ``fn`` may be async; a function that is not blocks the event loop while it runs. If the lock is lost, ``fn`` is
         cancelled, and this method raises :class:`~zkcoord.LockLost`.
@@ -57,11 +52,11 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             await client.once("/jobs/migrations", key="2026-add-invoices").run(migrate)
         """
         functions.async_function(fn)
-        async with self.begin(timeout) as turn:
-            if not turn:
-                return None
-            async with turn.guard.cancel_on_loss():
-                return await finished(fn, fn())
+        turn = await self.begin(timeout)
+        if not turn:
+            return None
+        async with turn, turn.guard.cancel_on_loss():
+            return await finished(fn, fn())
 
     async def serve(
         self, fn: Callable[[Guard], object], *, on_error: Callable[[Exception], object] | None = None
@@ -86,14 +81,14 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         run.result()
 
     def begin(
-        self, timeout: float | timedelta | None = 0, *, wait_for_schedule: bool = False
-    ) -> Awaiting[Turn | NoTurn]:
-        """Asks for the turn to run the job. Await it, or use it in ``async with``. As :meth:`zkcoord.Once.begin`.
+        self, timeout: float | timedelta | None = None, *, wait_for_schedule: bool = False
+    ) -> Coroutine[Any, Any, Turn | NoTurn]:
+        """Asks for the turn to run the job. As :meth:`zkcoord.Once.begin`.
 
         Example::
 
-            async with client.once("/jobs/report", every=86400).begin(timeout=3600) as turn:
-                if turn:  # at once, or because the host that ran the job has died
+            if turn := await client.once("/jobs/report", every=86400).begin():
+                async with turn:
                     await write_report(fence=turn.guard.token)
         """
         operation = self._begin(timeout, wait_for_schedule)
@@ -106,7 +101,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
             turn.guard._is_bare = not is_own_task()
             return turn
 
-        return Awaiting(begin())
+        return Awaiting(begin())  # type: ignore[type-var]  # a NoTurn refuses to be entered
 
     async def status(self, timeout: float | timedelta | None = None) -> JobStatus:
         """Returns the past and the next run. As :meth:`zkcoord.Once.status`."""
@@ -116,8 +111,7 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
         """Forgets all runs, so that the job is due at once. As :meth:`zkcoord.Once.forget`."""
         await result_of(self._forget(timeout))
 
-    @warns_about_a_duration
-    async def pause(self, timeout: float | timedelta | None = None) -> None:
+    async def pause(self, *, timeout: float | timedelta | None = None) -> None:
         """Pauses the job on all hosts. As :meth:`zkcoord.Once.pause`."""
         await result_of(self._pause(timeout))
 
@@ -128,9 +122,6 @@ class Once(OnceOperations, Block["Turn | NoTurn"]):
     async def trigger(self, timeout: float | timedelta | None = None) -> None:
         """Makes one more run due. As :meth:`zkcoord.Once.trigger`."""
         await result_of(self._trigger(timeout))
-
-    def _acquire_for_block(self) -> Awaiting[Turn | NoTurn]:
-        return self.begin()
 
 
 class Turn(TurnOperations[Guard]):

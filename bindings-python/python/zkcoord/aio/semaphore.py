@@ -30,9 +30,9 @@ class Semaphore(SemaphoreOperations, Lock):
 
     def acquire(
         self,
+        *,
         permits: int = 1,
         timeout: float | timedelta | None = None,
-        *,
         max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,

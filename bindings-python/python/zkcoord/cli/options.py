@@ -186,7 +186,7 @@ def _common() -> Parser:
     return made
 
 
-_CONNECT_TIMEOUT = 10.0
+CONNECT_TIMEOUT = 10.0
 _DEFAULTS = {
     "hosts": None,
     "session_timeout": 10.0,
@@ -341,7 +341,7 @@ def connect(
     login must name its ACL.
     """
     given: float | None = options.connect_timeout
-    default: float = options.session_timeout / 4 if within == 0 else _CONNECT_TIMEOUT
+    default: float = options.session_timeout / 4 if within == 0 else CONNECT_TIMEOUT
     limit = default if given is None else given
     open_client: Callable[..., Client] = zkcoord.connect if create_chroot else diagnostics.connect_to_inspect
     return open_client(
@@ -375,5 +375,5 @@ def session(
 
 def chroot_problem(options: argparse.Namespace, client: Client) -> str | None:
     """Returns a message if the client's chroot does not exist."""
-    chroot = diagnostics.missing_chroot(client, options.timeout or _CONNECT_TIMEOUT)
+    chroot = diagnostics.missing_chroot(client, options.timeout or CONNECT_TIMEOUT)
     return chroot and f"the chroot {chroot} does not exist; check --hosts or ZKCOORD_HOSTS"

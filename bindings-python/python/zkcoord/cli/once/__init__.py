@@ -23,10 +23,10 @@ from zkcoord.no_turn import NoTurn
 from zkcoord.once import Turn
 
 _DESCRIPTION = """\
-Runs a command unless another host is running it, or has already run it for this period,
-scheduled time or key. Start it on every host from cron or a systemd timer, and one of them
-runs the command. Pass the scheduler's times and zone to --schedule and --tz, because with
---every, a trial run by hand can cost the next scheduled one.
+Runs a command unless a host has already run it for this period, scheduled time or key. Start
+it on every host from cron or a systemd timer: one of them runs the command, and the others
+stand by until it ends. Pass the scheduler's times and zone to --schedule and --tz, because
+with --every, a trial run by hand can cost the next scheduled one.
 
 A run succeeds if the command exits with 0 on its own. If it fails or its host dies, the next
 host to ask runs it again. The servers' clock decides when a run is due; see docs/once.md.
@@ -36,7 +36,7 @@ the environment and signals work as for zkcoord lock.
 _EPILOG = """\
 examples:
   zkcoord once --every 1d /jobs/report -- ./make-report
-  zkcoord once --every 1d --timeout 2h /jobs/report -- ./make-report   # take over if it fails elsewhere
+  zkcoord once --every 1d --timeout 0 /jobs/report -- ./make-report    # do not stand by
   zkcoord once --schedule '0 2 1 * *' --tz Europe/Berlin /jobs/invoices -- ./send-invoices
   zkcoord once --key 2026-add-invoices /jobs/migrations -- ./migrate
   zkcoord once --every 1h --skip-ok /jobs/cleanup -- ./clean-up        # succeeds on all hosts
@@ -44,7 +44,7 @@ examples:
   zkcoord once --status /jobs/report                                   # fails if the job is overdue
   zkcoord once --pause /jobs/report                                    # until --resume
   zkcoord once --trigger /jobs/report                                  # one more run
-  zkcoord once --schedule '0 9 * * MON#1' --next 3                     # check an expression
+  zkcoord once --schedule '0 9 * * MON#1' --tz UTC --next 3            # check an expression
 
 exit codes: 0 the command ran and succeeded; 75 not this host's turn; 76 the command exited
 with 0 after losing its lock or being told to stop, so another host may run it again; 74 its
@@ -81,7 +81,9 @@ def add_to(commands: options.Commands) -> None:
     )
     which.add_argument("--key", help="once per key, like a date or a release name")
     parser.add_argument(
-        "--tz", metavar="ZONE", help="the time zone of the schedule, like Europe/Berlin; default: UTC"
+        "--tz",
+        metavar="ZONE",
+        help="the time zone of the schedule, like Europe/Berlin; required unless this host is in UTC",
     )
     parser.add_argument(
         "--max-delay", metavar="S", type=options.period, help="skip a scheduled time older than this, like 1h"
@@ -107,25 +109,24 @@ def add_to(commands: options.Commands) -> None:
     parser.add_argument(
         "--skip-ok",
         action="store_true",
-        help="exit silently with 0 if the job is done, paused or running elsewhere",
+        help="exit silently with 0 if the job is done, paused or still running elsewhere",
     )
     parser.add_argument(
         "--timeout",
         metavar="S",
         type=options.duration,
-        default=0.0,
-        help="seconds to stand by while another host runs the command, ready to take over; default: 0",
+        help="seconds to stand by while another host runs the command; default: until the next run is due",
     )
     command.add_options(parser)
 
 
 def run(given: argparse.Namespace, out: Console) -> int:
     """Runs the command."""
-    if given.schedule is not None:
-        advice = cron.schedule_ambiguity(given.schedule)
-        if advice and not given.quiet:
-            message = f"the schedule is ambiguous: {advice}"
-            out.event("warning", f"warning: {message}", message=message)
+    if given.schedule is not None and given.tz is None and (time.timezone or time.altzone):
+        given.parser.error(
+            "--schedule needs --tz on a host that is not in UTC: pass --tz UTC, or the zone of the scheduler "
+            "that starts this command, like --tz Europe/Berlin"
+        )
     if given.next is not None:
         return _print_next(given, out)
     if given.path is None:
@@ -135,20 +136,23 @@ def run(given: argparse.Namespace, out: Console) -> int:
     if given.every is None and given.schedule is None and given.key is None:
         given.parser.error("one of the arguments --every --schedule --key is required")
     command.check(given)
-    deadline = time.monotonic() + given.timeout
+    started = time.monotonic()
     with options.connect(given) as client:
         locked = command.LockedCommand(given, out, client)
         try:
-            check_kind(given, client, max(given.timeout, client.session_timeout / 4))
-            asked = job_of(given, client).begin(
-                timeout=max(0.0, deadline - time.monotonic()), wait_for_schedule=True
-            )
+            if given.timeout is None:
+                check_kind(given, client, given.connect_timeout or options.CONNECT_TIMEOUT)
+                left = None
+            else:
+                check_kind(given, client, max(given.timeout, client.session_timeout / 4))
+                left = max(0.0, started + given.timeout - time.monotonic())
+            turn = job_of(given, client).begin(left, wait_for_schedule=True)
         except AcquireTimeout as error:
             # Exit code 75 would claim that another host runs the job.
             raise ConnectionLost(str(error)) from error
-        with asked as turn:
-            if not turn:
-                return _not_its_turn(given, out, turn)
+        if not turn:
+            return _not_its_turn(given, out, turn)
+        with turn:
             if code := _run_in_turn(given, out, locked, turn):
                 sys.exit(code)  # an exception, so that the run does not count
     return exit_codes.OK
