@@ -8,8 +8,8 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Background, Sandbox
-from zkcoord import Client
+from conftest import TIMEOUT, Background, Proxied, Sandbox
+from zkcoord import Client, aio
 
 
 def _fail() -> None:
@@ -45,6 +45,14 @@ def test_run_returns_the_result_and_a_failed_run_is_made_up_for(client: Client) 
     job.forget()
     assert job.run(lambda: 43) == 43
     assert client.once("/jobs", key="2026-12-01").run(lambda: 44) == 44
+
+
+async def test_a_run_releases_its_lock_only_once(proxied: Proxied) -> None:
+    proxied.client().once("/blocking").run(lambda: None)
+    async with aio.connect(proxied.hosts) as client:
+        await client.once("/awaited").run(lambda: None)
+    requests = [frame for frame in proxied.proxy.frames() if frame.direction == "request"]
+    assert sum(frame.op == "delete" and "/lock/" in (frame.path or "") for frame in requests) == 2
 
 
 def test_a_job_with_a_schedule_tells_its_status(client: Client) -> None:

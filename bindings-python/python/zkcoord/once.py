@@ -261,12 +261,18 @@ class Turn(TurnOperations[Guard]):
     @after_signals
     def __exit__(self, kind: object, exception: object = None, *_: object) -> None:
         self._scope.exit()
+        is_reported = False
         try:
             if self._note_end(kind, exception):
                 with reporting_success(kind):
                     self._native.succeed(None).wait()
+                    is_reported = True
         except BaseException as error:
             kind = type(error)  # the release must not hide it
             raise
         finally:
-            self.guard.__exit__(kind)
+            # The report has released the lock, and a second release would cost a round trip.
+            if is_reported:
+                self.guard._note_released()
+            else:
+                self.guard.__exit__(kind)

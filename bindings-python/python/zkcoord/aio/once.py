@@ -141,12 +141,18 @@ class Turn(TurnOperations[Guard]):
 
     async def __aexit__(self, kind: object = None, exception: object = None, *_: object) -> None:
         self._scope.exit()
+        is_reported = False
         try:
             if self._note_end(kind, exception):
                 with reporting_success(kind):
                     await result_of(self._native.succeed(None))
+                    is_reported = True
         except BaseException as error:
             kind = type(error)  # the release must not hide it
             raise
         finally:
-            await self.guard.__aexit__(kind)
+            # The report has released the lock, and a second release would cost a round trip.
+            if is_reported:
+                self.guard._note_released()
+            else:
+                await self.guard.__aexit__(kind)
