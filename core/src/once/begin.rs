@@ -20,7 +20,7 @@
 //! 5. When the run has succeeded, record that (`ending.rs`). With [`Counted::Start`] it counts since step 4. Release the mutex.
 //!
 //! Every write of the record is one transaction with a check of the mutex's node (`record_node.rs`). So a client that has lost the
-//! mutex changes nothing. `decide.rs` has steps 3 and 4.
+//! mutex changes nothing. `decide.rs` has steps 3 and 4, and `new_key.rs` shortens them for a key that has no nodes.
 
 use std::future::pending;
 use std::time::Duration;
@@ -30,6 +30,7 @@ use tokio::time::{sleep, timeout};
 use super::adoptions::Adoptions;
 use super::control::Control;
 use super::ending::Start;
+use super::new_key::NewKey;
 use super::nodes::{Nodes, StoredJob};
 use super::policy::{Policy, cutoff};
 use super::record::{Progress, Record, system_time};
@@ -86,6 +87,8 @@ enum RecordStatus {
     Skip(SkipReason, Option<Record>, Control),
     /// The record shows an unfinished run. It is still running if the mutex is held, and has failed otherwise.
     Unfinished(Record),
+    /// A run is due, for a key that has no nodes.
+    New(Box<NewKey>),
     Due,
 }
 
@@ -177,8 +180,10 @@ impl Call {
         if deadline.is_once() {
             try_once(&context, deadline, context.connected()).await?;
         }
+        let mut new_key = None;
         match self.read_at_scheduled_time().await {
             Ok(RecordStatus::Skip(why, last, control)) => return Ok(Err(self.skip(why, last, control))),
+            Ok(RecordStatus::New(key)) => new_key = Some(*key),
             Ok(RecordStatus::Unfinished(_) | RecordStatus::Due) => {}
             // Carry on after a timeout, so that even a call with a very short timeout can report that another client is running
             // the job.
@@ -187,13 +192,20 @@ impl Call {
         }
         let deadline = self.deadline;
         loop {
-            let timeout = match self.acquire().await {
-                Ok(Some(guard)) => match bounded(deadline, &context).answer(self.decide(guard)).await {
-                    Err(error) if error.code() == ErrorCode::LockLost && !deadline.is_once() => continue,
-                    Ok(None) => continue,
-                    Ok(Some(answer)) => return Ok(answer),
-                    Err(error) => return Err(error),
-                },
+            let mut new_key = new_key.take();
+            let acquired = match &mut new_key {
+                Some(key) => key.prepare_during(&self.nodes, self.acquire()).await,
+                None => self.acquire().await,
+            };
+            let timeout = match acquired {
+                Ok(Some(guard)) => {
+                    match bounded(deadline, &context).answer(self.decide(guard, new_key)).await {
+                        Err(error) if error.code() == ErrorCode::LockLost && !deadline.is_once() => continue,
+                        Ok(None) => continue,
+                        Ok(Some(answer)) => return Ok(answer),
+                        Err(error) => return Err(error),
+                    }
+                }
                 Ok(None) => None,
                 Err(error) if error.code() == ErrorCode::Timeout && self.unused_start.is_none() => {
                     Some(error)
@@ -214,10 +226,12 @@ impl Call {
                     };
                     return soon().answer(self.confirm(record)).await.ok().flatten().map(Err).ok_or(timeout);
                 }
-                Ok(RecordStatus::Due) if self.asked.elapsed() < HOLDER_DECISION_LIMIT => {
+                Ok(RecordStatus::Due | RecordStatus::New(_))
+                    if self.asked.elapsed() < HOLDER_DECISION_LIMIT =>
+                {
                     sleep(HOLDER_POLL_INTERVAL).await;
                 }
-                Ok(RecordStatus::Due) => match (self.holder(soon()).await?, timeout) {
+                Ok(RecordStatus::Due | RecordStatus::New(_)) => match (self.holder(soon()).await?, timeout) {
                     (Some(skip), _) => return Ok(Err(skip)),
                     (None, Some(timeout)) => return Err(timeout),
                     // The holder has just released the mutex, so try to acquire it again.
@@ -296,6 +310,11 @@ impl Call {
 
     async fn interpret(&mut self, stored: StoredJob, now: Option<i64>) -> Result<RecordStatus> {
         self.note_record(stored.record.is_some());
+        if !self.policy.rule.is_timed()
+            && let Some(key) = NewKey::of(&self.nodes, &stored)
+        {
+            return Ok(RecordStatus::New(Box::new(key)));
+        }
         let skip = match now {
             Some(now) => {
                 let (skip, unwritten) = self.check_if_due(&stored, now).await?;
@@ -392,7 +411,7 @@ impl Call {
         Ok(match self.read().await? {
             RecordStatus::Skip(why, last, control) => Some(self.skip(why, last, control)),
             RecordStatus::Unfinished(next) if next != record => Some(next.into_skip(SkipReason::Running)),
-            RecordStatus::Unfinished(_) | RecordStatus::Due => None,
+            RecordStatus::Unfinished(_) | RecordStatus::Due | RecordStatus::New(_) => None,
         })
     }
 

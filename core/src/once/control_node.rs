@@ -71,6 +71,10 @@ impl ControlNode {
         ControlNode { control, version, retries_version, history_version, may_delete: true }
     }
 
+    pub(super) fn exists(&self) -> bool {
+        self.version.is_some()
+    }
+
     /// Returns the conditional writes that apply `change` (step 2).
     pub(super) fn writes<'a>(&self, nodes: &'a Nodes, change: &'a ControlChange) -> Vec<Write<'a>> {
         let [control, retries] = self.edits(change);

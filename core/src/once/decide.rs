@@ -6,6 +6,7 @@ use super::Counted;
 use super::begin::{Call, HOLDER_DECISION_LIMIT};
 use super::ending::Start;
 use super::history::History;
+use super::new_key::NewKey;
 use super::nodes::StoredJob;
 use super::record::Progress;
 use super::record_node::RecordNode;
@@ -19,9 +20,14 @@ use crate::work::running::Running;
 impl Call {
     /// Decides under the mutex whether a run is due, and if so records its start (steps 3 and 4). Returns `None` if an operator
     /// has changed the job meanwhile.
-    pub(super) async fn decide(&mut self, guard: Guard) -> Result<Option<Answer>> {
+    pub(super) async fn decide(&mut self, guard: Guard, new_key: Option<NewKey>) -> Result<Option<Answer>> {
         guard.set_in_use(false);
         guard.hold()?.held_node().set_independent(true);
+        if let Some(key) = new_key
+            && let Some(now) = key.start_time(&guard)
+        {
+            return self.start_new_key(guard, key, now).await;
+        }
         let (mut node, mut stored) = self.read_as_holder(&guard).await?;
         // Measure the wait before the write. It is subtracted from the write's timestamp below, so including a slow response
         // would date the call too early, possibly in the previous period.
@@ -81,7 +87,7 @@ impl Call {
     }
 
     /// Builds the record, history and control state that mark the start of a run (step 4).
-    fn prepare_start(&mut self, stored: StoredJob, asked: i64, now: i64) -> Start {
+    pub(super) fn prepare_start(&mut self, stored: StoredJob, asked: i64, now: i64) -> Start {
         let (last, last_control) = (stored.record, stored.control_node.control);
         if last.as_ref().is_some_and(|last| self.policy.rule.is_from_future(last, now)) {
             tracing::warn!(
@@ -102,7 +108,12 @@ impl Call {
 
     /// Records the start of the run (step 4). The write runs in its own task, so that it can be undone even if the call is
     /// cancelled.
-    async fn start(&mut self, guard: Guard, node: RecordNode, start: Start) -> Result<Option<OnceRun>> {
+    pub(super) async fn start(
+        &mut self,
+        guard: Guard,
+        node: RecordNode,
+        start: Start,
+    ) -> Result<Option<OnceRun>> {
         self.nodes.context.shared::<Running>().check_open()?;
         self.unused_start = Some(start.clone());
         let (sender, started) = oneshot::channel();

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `options.rs` | the options of a job |
 //! | `begin.rs`, `decide.rs`, `skip.rs` | the algorithm, its steps under the mutex, and the reasons for skipping a run |
+//! | `new_key.rs` | a shorter way to the first run for a key |
 //! | `run.rs`, `ending.rs` | the turn to run the job, and what each end of a run means |
 //! | `function.rs`, `serve.rs`, `watch.rs` | running a function as the job, once or on its schedule |
 //! | `operator.rs` | pause, resume, trigger and forget |
@@ -23,6 +24,7 @@ mod fields;
 mod function;
 mod history;
 mod key;
+mod new_key;
 mod nodes;
 mod operator;
 mod options;

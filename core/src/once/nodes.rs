@@ -65,7 +65,7 @@ pub(super) struct Entries {
 }
 
 /// The record, the history and the control of a job.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct StoredJob {
     pub(super) record: Option<Record>,
     pub(super) history: History,
@@ -338,7 +338,7 @@ impl Nodes {
 
 /// Returns the leader's time, from a transaction that creates and deletes a child of `node`. Returns `None` if the server refuses
 /// it.
-async fn probe_leader_time(link: &BatchedLink, node: &str) -> Result<Option<i64>, Fault> {
+pub(super) async fn probe_leader_time(link: &BatchedLink, node: &str) -> Result<Option<i64>, Fault> {
     match link.multi(&time_probe(&format!("{node}/_zkcoord-time"))).await.map_err(|fault| fault.fault) {
         Ok(written) => Ok(first_set(&written).map(|(_, mtime)| mtime)),
         Err(Fault::Refused(_)) => Ok(None),

@@ -8,7 +8,7 @@ use crate::support::{
 };
 use zkcoord::{Client, Counted, ErrorCode, Once, OnceRun, Skip, SkipReason, State};
 use zkcoord_testkit::eventually;
-use zkcoord_testkit::{Frame, Op};
+use zkcoord_testkit::{Direction, Frame, Op};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -160,6 +160,47 @@ fn keys_run_once_each_and_at_the_same_time_until_they_are_forgotten() {
     assert!(sandbox.children("/migrations/key=1").iter().all(|name| name == "lock"));
     run(&job("1")).succeed().wait().unwrap();
     assert!(matches!(ask(&job("2 ü")), Err(Skip { why: SkipReason::Done, .. })));
+}
+
+#[test]
+fn a_job_with_a_new_key_takes_five_round_trips() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    run(&client.once("/jobs").key("first")).succeed().wait().unwrap();
+    // The delay keeps the requests of one round trip ahead of its first reply.
+    proxy.delay(Duration::from_millis(100));
+    proxy.clear_frames();
+    let (job, before) = (client.once("/jobs").key("new"), SystemTime::now());
+    run(&job).succeed().wait().unwrap();
+    let mut frames = proxy.frames();
+    frames.retain(|frame| [Op::Ping, Op::Heartbeat].iter().all(|op| !op.matches(frame.code)));
+    let bursts = frames.chunk_by(|a, b| a.direction == b.direction);
+    assert_eq!(bursts.filter(|burst| burst[0].direction == Direction::ToServer).count(), 5, "{frames:#?}");
+    assert!(ask(&job).is_err_and(|skip| before < skip.since && skip.since < SystemTime::now()));
+}
+
+#[test]
+fn a_new_key_is_skipped_if_it_is_run_or_paused_between_the_read_and_the_acquire() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let (client, other) = (sandbox.client_through(&proxy), sandbox.client());
+    run(&other.once("/jobs").key("first")).succeed().wait().unwrap();
+    for why in [SkipReason::Done, SkipReason::Paused] {
+        let [mine, theirs] = [&client, &other].map(|client| client.once("/jobs").key(why.name()));
+        proxy.clear_frames();
+        proxy.hold_replies(true);
+        let mut asking = started([mine.begin()]).remove(0);
+        let is_read =
+            |frames: &[Frame]| frames.iter().filter(|frame| frame.is_reply(Op::GetData)).count() >= 2;
+        assert!(proxy.wait_for(TIMEOUT, is_read));
+        match why {
+            SkipReason::Done => run(&theirs).succeed().wait().unwrap(),
+            _ => theirs.pause().wait().unwrap(),
+        }
+        proxy.hold_replies(false);
+        assert_eq!(asking.wait_for(TIMEOUT).unwrap().unwrap().unwrap_err().why, why);
+    }
 }
 
 #[test]

@@ -83,6 +83,11 @@ impl BatchedLink {
         PendingCreate::new(self.link.clone(), progress, answer, search.guess > 0)
     }
 
+    /// Makes the next create in `directory` create its last `levels` too, because the caller has reason to think them missing.
+    pub(crate) fn expect_new_directory(&self, directory: &str, levels: usize) {
+        self.directories.lock().expect(directory, levels);
+    }
+
     /// Applies all writes or none, in one request with the transactions of other tasks. Later requests may overtake it.
     pub(crate) async fn multi_grouped(&self, writes: &[Write<'_>]) -> Result<Vec<Written>, MultiFault> {
         let caller = self.caller();

@@ -44,6 +44,11 @@ impl DirectoryPredictor {
         }
     }
 
+    /// Learns from the caller that `levels` at the end of `directory` are missing, which outweighs the earlier creates.
+    pub(super) fn expect(&mut self, directory: &str, levels: usize) {
+        (0..MIN_SCORE_TO_PREDICT).for_each(|_| self.trends.learn(directory, levels));
+    }
+
     fn was_used(&self, directory: &str) -> bool {
         let (slot, tag) = slot_and_tag(directory);
         self.used.get(&slot) == Some(&tag)
