@@ -18,6 +18,9 @@ use crate::stored::Period;
 use crate::workloads::call_order::Grants;
 use crate::workloads::span::Span;
 
+/// The default, which no workload changes.
+const CONNECT_TIMEOUT: Millis = 10_000;
+
 /// One task of a program.
 #[derive(Clone)]
 pub struct Caller {
@@ -151,18 +154,20 @@ impl Caller {
     fn check_error(&self, what: impl Display, code: ErrorCode, patience: Patience, started: Millis) {
         let given = if let Patience::Timeout(limit) = patience { Some(limit) } else { None };
         // The host's clock may be fast.
-        let is_due = given
-            .into_iter()
-            .chain(self.own_timeout)
-            .any(|limit| world::now() + 1 + limit / 1000 >= started + limit);
+        let has_passed = |limit: Millis| world::now() + 1 + limit / 1000 >= started + limit;
+        let is_due = given.into_iter().chain(self.own_timeout).any(has_passed);
         match code {
             ErrorCode::Timeout => check!(TimeoutIsDue, is_due, "{what}"),
             ErrorCode::Closed => check!(ClosedFollowsClose, self.is_closing(), "{what}"),
             ErrorCode::ConnectionLost => {
                 let tries_once = given == Some(0) || self.own_timeout.is_some();
+                // A job's call without a timeout gives up once an outage has lasted for the connect timeout.
+                let has_stood_by = given.is_none()
+                    && what.to_string().contains("asking for a job's turn")
+                    && has_passed(CONNECT_TIMEOUT);
                 check!(
                     ConnectionWasLost,
-                    tries_once && (self.is_closing() || !self.is_calm_since(started)),
+                    (tries_once || has_stood_by) && (self.is_closing() || !self.is_calm_since(started)),
                     "{what}"
                 );
             }
