@@ -15,6 +15,23 @@
  *
  * Times are in milliseconds, counter values and fencing tokens are `bigint`.
  *
+ * Unknown options are rejected, so a misspelt `timeout` cannot wait forever.
+ *
+ * `guard.release`, `guard.check`, `turn.succeed` and `client.close` work as callbacks, as in `work().then(guard.release)`. They
+ * ignore a promise's value, an event, or any object with properties other than `timeout` and `signal`. Wrap other methods: `() =>
+ * mutex.acquire()`. `guard.signal` cannot be read through a `Proxy`.
+ *
+ * `console.log` and `JSON.stringify` work on clients, locks, guards and results. In JSON, tokens and values become decimal
+ * strings, and session ids appear as in ZooKeeper's log. A `bigint` on its own, or in a copy such as `{ ...contender }`, needs
+ * `String(value)`.
+ *
+ * A leader that only waits for `guard.signal` does not keep the process alive. The locks of a worker thread are released however
+ * it ends. File tracing, as in standalone Next.js, finds the native addon.
+ *
+ * Under Bun and on Windows, an `exit` listener closes the clients. Your own `exit` listeners still have their locks only if you
+ * add them before the first `connect`. Stop worker threads before `process.exit()` there, or their locks may remain until the
+ * session times out.
+ *
  * @packageDocumentation
  */
 

@@ -67,6 +67,9 @@ export interface LockManagerSnapshot {
  * The lock `name` is the {@link Client.rwLock} at `/locks/` followed by `encodeURIComponent(name)`, so it excludes programs
  * in other languages that acquire the lock at that path. {@link ConnectOptions.locksPath} replaces `/locks`.
  *
+ * Keep other nodes out of that directory. The empty name, `.` and `..` become `%`, `%2E` and `%2E%2E`. A callback that never ends
+ * holds its lock, but does not keep the process alive.
+ *
  * Requests are served in order of arrival. They are not reentrant: a request for a lock that the caller already holds
  * waits forever, also within {@link asOwner}.
  */

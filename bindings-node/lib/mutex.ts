@@ -83,6 +83,12 @@ export class Mutex {
    * Waits for the lock, calls `fn` with the guard, and releases it when the result of `fn` is settled. The loss of
    * the lock does not end `fn`: pass `guard.signal` to what it calls.
    *
+   * It rejects a generator, an Observable or a stream as the result, because that would do its work after the release. Await its
+   * end in `fn`, or return `{ stream }` if reading needs no lock.
+   *
+   * Retry a lost lock outside `fn`. Inside, the lock may not be free yet, and a call for it then rejects with {@link
+   * WouldDeadlockError}.
+   *
    * @param fn - the function to call; its argument is the guard
    * @param options - the options of `acquire`
    * @returns the result of `fn`

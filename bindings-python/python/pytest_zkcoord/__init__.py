@@ -8,6 +8,8 @@
 
 This is a separate package that imports nothing of zkcoord before a fixture is used, because pytest also loads it for
 test suites that need no ZooKeeper.
+
+To turn it off, pass ``-p no:zkcoord``.
 """
 
 from __future__ import annotations

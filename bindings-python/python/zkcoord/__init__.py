@@ -17,6 +17,15 @@ must connect again: objects made by its parent raise :class:`ForkedError` there.
 exits.
 
 :mod:`zkcoord.aio` provides the same API for asyncio.
+
+Results such as those of ``inspect()`` are dataclasses, which ``json.dumps(asdict(result), default=str)`` serializes.
+Any object with ``__index__`` is accepted as an integer, including those of numpy.
+
+Callbacks run one at a time on a zkcoord thread, except those of ``on_lost``, which run concurrently. A callback that
+returns a coroutine or a generator is reported as if it had raised :class:`InvalidArgument`. Under gevent and eventlet,
+callbacks and log handlers run in greenlets of the main thread. They may use green locks, but do not keep the hub alive.
+If the hub stays blocked after a loss (for 1.25 s by default), ``on_lost`` runs on a real thread, where green objects
+are unsafe.
 """
 
 from zkcoord._runtime import exit as _exit

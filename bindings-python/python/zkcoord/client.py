@@ -297,6 +297,17 @@ class Client(
         a session timeout if there is something to write; the servers then end the session by its timeout. May be called
         again.
 
+        Code under a plain lock is told to stop when all leaders, shards and jobs have ended, or after two thirds of the
+        grace period unless it runs inside one of them. The loader of a miss guard is not waited for. Afterwards, the
+        ``run`` of an election or of shards raises ``ClosedError``, and ``serve`` returns.
+
+        A ``with`` block or a ``locked`` generator that calls this method loses its lock at once. A function on the main
+        thread that calls it waits for no other thread, and a job is then told to stop at once. In asyncio, a task that
+        an ``async with`` block awaits waits here for the whole grace period.
+
+        At the exit of the interpreter, the same wait applies to locks that are not lost yet, and a running callback
+        gets two more seconds. Ctrl-C ends that wait, but a second SIGTERM does not. ``os.execv()`` closes nothing.
+
         Args:
             timeout: The seconds that it may take, of which running code gets three quarters at most. ``None``: no
                 limit but those above.

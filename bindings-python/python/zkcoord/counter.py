@@ -28,6 +28,10 @@ class Counter(CounterOperations):
     - :class:`~zkcoord.InvalidArgument`, :class:`~zkcoord.NotAuthorized`, :class:`~zkcoord.QuotaExceeded`,
       :class:`~zkcoord.WouldDeadlock`, :class:`~zkcoord.ClosedError`, :class:`~zkcoord.ForkedError`.
 
+    The node stays until it is deleted. Each client keeps a deduplication record below it, and deletes that when it
+    closes, or after 40 s without using the counter by default. Other clients remove the record of a killed process
+    after an hour.
+
     Example::
 
         hits = client.counter("/counters/hits")

@@ -43,6 +43,11 @@ class Election(ElectionOperations):
           which may be wrapped. This method then waits until it leads again, and calls ``fn`` again.
         - :meth:`resign` or :meth:`leave`, called by any thread, ends it. If it leads, the guard is lost first.
 
+        An outage or an exceeded ``max_hold`` never ends this method: the failure goes to ``on_error``, or else to
+        stderr. If ``fn`` wraps an error of zkcoord, keep that as the cause, or a short outage looks like a failure of
+        ``fn``. If ``fn`` returns after an outage without having seen a loss, it counts as finished, and this method
+        returns with a warning.
+
         Args:
             fn: The work of a leader. It should watch ``guard.lost``, and pass ``guard.token`` along with its writes.
             on_error: Gets each exception of ``fn``, which then does not end this method: the candidate steps down,

@@ -20,6 +20,9 @@ class Group(GroupOperations):
 
     It shares its path with Curator's ``GroupMember``, and also lists the members of kazoo's ``Party``.
 
+    Members of kazoo's ``Party`` and ``ShallowParty`` have their identifier as name and data. Persistent children are
+    not members. With ``acl="creator"``, another user gets :class:`~zkcoord.NotAuthorized` rather than a partial list.
+
     Example::
 
         group = client.group("/workers")
@@ -52,6 +55,8 @@ class Group(GroupOperations):
         """Returns the members, in the order in which they joined. Two round trips.
 
         The list reflects every join, update and leave that was confirmed before the call.
+
+        Before ZooKeeper 3.6, it takes one request for each member.
 
         Args:
             timeout: The seconds that the servers may take. ``None``: no limit; 0: try once.

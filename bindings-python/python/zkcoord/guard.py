@@ -30,6 +30,27 @@ class Guard(GuardOperations):
 
     A guard that is dropped without a ``with`` block or a release keeps its lock and its listeners until the client
     closes, with a :class:`RuntimeWarning`.
+
+    Garbage collection does release the lock, with the same warning, if the program may never have seen the guard:
+
+    - An exception, such as that of Ctrl-C, kept ``acquire`` from returning it.
+    - A ``with`` statement or an exit stack had begun to enter it.
+
+    The end of a ``with`` block waits up to 2 s for the release, which then continues in the background. Another thread
+    or task may exit the block, but the lock keeps its owner.
+
+    :meth:`check`, :attr:`is_held`, :attr:`lease_remaining` and guarded writes count as checks; reading the token or
+    logging the guard does not. Loss callbacks, waits for the loss, and functions that zkcoord cancels count as
+    listeners. If the program sees any lock lost during an outage, a job that was running then is repeated, because it
+    may have stopped early.
+
+    If the session has survived the outage, a lost lock stays until its guard is released. Acquiring it again before
+    that has one of these results:
+
+    - Inside its ``with`` block or function, the call raises :class:`~zkcoord.WouldDeadlock`, or ``LockLost`` if the
+      lock is reentrant.
+    - If the same thread or task acquired a mutex without ``with``, the new guard replaces the lost one.
+    - Any other call waits for the old guard, with a warning.
     """
 
     @property
@@ -82,6 +103,10 @@ class Guard(GuardOperations):
         The servers check the node of the lock and write in one transaction. So they refuse a write that is delayed
         until another client holds the lock.
 
+        The writes of one guard are applied in the order in which they were started. A write can be overtaken only if it
+        is cancelled or indeterminate, or if an overloaded server throttles it. During a planned stop, writes succeed
+        until the client is closed.
+
         Args:
             path: The node, below the chroot. It must exist; see :meth:`create`.
             data: The bytes to write.
@@ -120,6 +145,8 @@ class Guard(GuardOperations):
 
     def delete(self, path: str, version: int = -1, timeout: float | timedelta | None = None) -> None:
         """Deletes a node, on condition that the lock is still held.
+
+        It reads the node first, and deletes nothing if it is interrupted during that read.
 
         Raises:
             InvalidArgument: An argument is invalid, the node does not exist, has another version, or has children.

@@ -39,6 +39,9 @@ class Mutex(MutexOperations, Lock):
 
         A waiter whose session expires queues again with the next session. Ctrl-C ends the wait and leaves the queue.
 
+        With ``max_waiters`` or ``on_queued``, each call lists the queue itself, which costs more requests under
+        contention.
+
         Args:
             timeout: The seconds to wait, including the time while no server can be reached. ``None``: no limit; 0: try
                 once.

@@ -16,6 +16,10 @@ class ReentrantMutex(Mutex):
     requests with FastAPI ``def`` dependencies. While one of them holds the lock, the others get
     :class:`~zkcoord.WouldDeadlock`: use :mod:`zkcoord.aio` there. Towards all other clients it is an ordinary mutex.
 
+    Never hold it across calls of ``asyncio.to_thread``, or between the jobs of a ``ThreadPoolExecutor``. The next job
+    on that thread would look like recursion, and share the lock. In asyncio, a child task is another owner;
+    ``asyncio.gather`` creates such tasks, and so does ``asyncio.wait_for`` before Python 3.12.
+
     Example::
 
         lock = client.reentrant_mutex("/locks/report")

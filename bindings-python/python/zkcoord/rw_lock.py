@@ -21,6 +21,8 @@ class RwLock(RwLockSides[Mutex]):
     On the same path it works with Curator's ``InterProcessReadWriteLock`` or, with ``scheme="kazoo"``, with kazoo's
     ``ReadLock`` and ``WriteLock``.
 
+    Avoid downgrades in Curator 5.4 on a shared path, because they can admit a waiting writer (CURATOR-621).
+
     Attributes:
         read: The side that several owners may hold at once.
         write: The side that one owner holds alone.

@@ -24,6 +24,9 @@ class Semaphore(SemaphoreOperations, Lock):
 
     ``with semaphore as guard:`` is short for ``with semaphore.acquire() as guard:``.
 
+    Permits that are held stay held when the number changes. Curator's semaphore follows the stored number only if it
+    uses a ``SharedCount`` at that path.
+
     Example::
 
         downloads = client.semaphore("/limits/downloads", permits=10)

@@ -21,6 +21,13 @@ class Shards(ShardsOperations):
 
     Each shard is a lock, so it never has two owners. When a worker joins or leaves, as few shards move as possible.
 
+    All workers must give the same ``count``. To change it, stop them all. The new workers wait until the old functions
+    have ended, and ``zkcoord members PATH/draining`` lists the workers that still run one.
+
+    If a call hangs beyond its ``guard.max_hold(limit)`` and the grace period, other workers serve its shard until it
+    ends. A client never runs the same shard twice at once. A process that keeps crashing stalls only about one worker's
+    share.
+
     Example::
 
         def work(shard: int, guard: zkcoord.Guard) -> None:

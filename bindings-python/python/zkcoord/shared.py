@@ -73,6 +73,8 @@ def shared_client(hosts: str, **options: Unpack[_Options]) -> Client:
     ``close()`` earlier, the next call replaces it. Celery's children and uvicorn skip exit handlers, so close it in
     their shutdown hooks.
 
+    Django has no such hook, so wrap its ASGI application to handle ``lifespan.shutdown``.
+
     Args:
         hosts: The servers, as for :func:`connect`.
         **options: Those of :func:`connect`, except that ``wait`` defaults to ``False``.

@@ -23,6 +23,10 @@ class Value(ValueOperations):
     - :class:`~zkcoord.InvalidArgument`, :class:`~zkcoord.NotAuthorized`, :class:`~zkcoord.QuotaExceeded`,
       :class:`~zkcoord.WouldDeadlock`, :class:`~zkcoord.ClosedError`, :class:`~zkcoord.ForkedError`.
 
+    Versions restart at 0 after a delete, so an old version can match a new node. The directory of an idle lock also
+    reads as an empty value at version 0, so two first updates there can both succeed. In a directory of another
+    library, zkcoord may add a child that a kazoo queue would deliver as an empty job.
+
     Example::
 
         primary = client.value("/config/primary")
@@ -42,7 +46,10 @@ class Value(ValueOperations):
         return self._get(stale, timeout).wait()
 
     def children(self, *, timeout: float | timedelta | None = None) -> list[str]:
-        """Returns the sorted names of the node's children; none if the node is missing."""
+        """Returns the sorted names of the node's children; none if the node is missing.
+
+        They include idle directories, for which :meth:`get` may return ``None``.
+        """
         return self._children(timeout).wait()
 
     def set(self, data: bytes | bytearray | memoryview, *, timeout: float | timedelta | None = None) -> None:

@@ -5,6 +5,8 @@
     import zkcoord.opentelemetry
 
     zkcoord.opentelemetry.instrument(client)
+
+A collection spends at most a quarter of its timeout on recording durations, and defers the rest.
 """
 
 from __future__ import annotations

@@ -16,6 +16,11 @@ class MemoryServer:
     It runs on a thread of this process, listens on 127.0.0.1, and is ready when the constructor returns. It has the
     members of :class:`ZooKeeper`, so a test can use either. Its only node has the number 0.
 
+    It has sessions, watches, transactions, containers and ACLs (``world``, ``auth``, ``digest`` and ``ip``), so the
+    locks of kazoo and Curator work with it too. It has no replication, persistence, TLS, quotas or superuser. SASL,
+    reconfiguration, TTL nodes, persistent watches, ``getEphemerals``, ``getAllChildrenNumber`` and ``whoAmI`` get
+    ZooKeeper's "unimplemented" error.
+
     Args:
         port: The port to listen on. ``None``: a free one.
         tick_time: The tick in seconds. The shortest session timeout is two ticks.
