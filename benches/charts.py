@@ -228,6 +228,13 @@ def peers(parts: list[Result], labels: tuple[str, ...]) -> str:
     return table(["workload", *map(heading, labels)], lines)
 
 
+def factor(ratio: float, translated: bool) -> str:
+    """Returns a ratio as a factor. A difference of a tenth is noise, and gets no number."""
+    if abs(ratio - 1) <= 0.1:
+        return "持平" if translated else "about the same"
+    return f"{ratio:.{1 if ratio < 10 else 0}f}\N{MULTIPLICATION SIGN}"
+
+
 def headline(parts: list[Result], translated: bool) -> str:
     """Returns a table of zkcoord's rates divided by those of its peers, for some rows of the main table."""
     lines = []
@@ -235,9 +242,7 @@ def headline(parts: list[Result], translated: bool) -> str:
         rows = by_label(workload)
         ratios = (rows[ours]["ops_per_s"] / rows[peer]["ops_per_s"] for ours, peer in HEADLINE_PAIRS)
         title = HEADLINE[workload["name"]] if translated else workload["title"]
-        lines.append(
-            [title, *(f"{ratio:.{1 if ratio < 10 else 0}f}\N{MULTIPLICATION SIGN}" for ratio in ratios)]
-        )
+        lines.append([title, *(factor(ratio, translated) for ratio in ratios)])
     pairs = (f"{ours} / {peer}" for ours, peer in HEADLINE_PAIRS)
     return table(["吞吐量" if translated else "throughput", *pairs], lines)
 

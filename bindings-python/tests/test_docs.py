@@ -7,10 +7,12 @@ import os
 import re
 import select
 import signal
+import sqlite3
 import subprocess
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 from types import CodeType
 from typing import Any
@@ -28,6 +30,7 @@ def _is_program(block: str) -> bool:
 
 PROGRAMS = list(filter(_is_program, blocks("python")))
 SERVED_JOB = blocks("once")[0]
+(SERVICE,) = (block for block in blocks("python") if "handle_requests" in block)
 # The other pages have tests of their own.
 PAGES = [
     page.stem
@@ -40,7 +43,7 @@ SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
     for page in PAGES
     for block in blocks(page)
-    if not _is_program(block) and block != SERVED_JOB
+    if not _is_program(block) and block not in (SERVED_JOB, SERVICE)
 ]
 
 
@@ -102,6 +105,32 @@ def test_the_leader_stops_at_sigterm(sandbox: Sandbox) -> None:
     running = sandbox.run_python(lead + noted(service))
     assert running.communicate(timeout=TIMEOUT) == ("True\n", "")
     assert running.returncode == 0
+
+
+def test_the_service_runs_its_job_beside_its_requests(sandbox: Sandbox, client: Client) -> None:
+    reported = threading.Event()
+    names = {
+        "client": sandbox.client(),
+        "handle_requests": lambda: reported.wait(TIMEOUT),
+        "write_report": lambda fence: reported.set(),
+    }
+    exec(noted(SERVICE).replace("0 3 * * *", "* * * * * *"), names)
+    assert client.once("/jobs/report").status().last_success
+
+
+def test_concurrent_deposits_all_count(client: Client, tmp_path: Path) -> None:
+    names: dict[str, Any] = {"client": client, "zkcoord": zkcoord}
+    exec(noted(blocks("transactions")[0]).replace("timeout=5", f"timeout={TIMEOUT}"), names)
+
+    def deposit(account: int) -> None:
+        with closing(sqlite3.connect(tmp_path / "bank.db")) as own:
+            names["deposit"](own, account)
+
+    with closing(sqlite3.connect(tmp_path / "bank.db")) as db:
+        db.executescript("CREATE TABLE accounts (id, balance); INSERT INTO accounts VALUES (7, 0)")
+        with ThreadPoolExecutor(8) as pool:
+            list(pool.map(deposit, [7] * 40))
+        assert db.execute("SELECT balance FROM accounts").fetchall() == [(40,)]
 
 
 def test_an_uninterrupted_step_returns_its_result() -> None:

@@ -8,7 +8,7 @@ from documents import ROOT, blocks, noted
 from zkcoord import Client
 
 (PROGRAM,) = blocks("../README")
-USES = re.findall(r"\| `((?:client|mutex)\..*?)` \|", (ROOT / "README.md").read_text())
+USES = re.findall(r"\| `(client\..*?)` \|", (ROOT / "README.md").read_text())
 
 
 def test_the_program_prints_a_token_and_the_count(sandbox: Sandbox) -> None:
@@ -18,8 +18,8 @@ def test_the_program_prints_a_token_and_the_count(sandbox: Sandbox) -> None:
     assert re.fullmatch(r"writing the report, with fencing token \d+\nreports so far: 1\n", output), errors
 
 
-def test_the_table_has_ten_uses() -> None:
-    assert len(USES) == 10
+def test_the_table_has_fourteen_uses() -> None:
+    assert len(USES) == 14
 
 
 @pytest.mark.parametrize("use", USES)
@@ -27,7 +27,7 @@ def test_each_use_runs(client: Client, use: str) -> None:
     calls: list[object] = []
     names = dict.fromkeys(("lead", "query"), lambda *arguments: calls.append(arguments))
     values = {"client": client, "path": "/path", "key": "user-1", "name": "worker-1", "data": b"on"}
-    values["mutex"] = client.mutex("/lock")
+    values["paths"] = ["/first", "/second"]
     if "(work)" in use:
         # A worker runs until it leaves or its function fails.
         with pytest.raises(ZeroDivisionError):

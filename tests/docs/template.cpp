@@ -19,9 +19,17 @@ void write_report(std::uint64_t token) {
 }
 
 // Returns once work is under way.
-void wait_for_shutdown() {
+void wait_for_work() {
     while (!has_reported) std::this_thread::sleep_for(5ms);
 }
+
+// A database with one account.
+struct Transaction {
+    int stored = 0;
+    int balance(const std::string &) const { return stored; }
+    void set_balance(const std::string &, int balance) { stored = balance; }
+    void commit() const { std::printf("committed %d\n", stored); }
+};
 
 // DEFINITIONS
 
