@@ -11,9 +11,9 @@ class RwLock(RwLockSides[Mutex]):
 
     Readers and writers share one queue, in order of arrival: readers that arrive after a writer wait for it.
 
-    Inside a ``with`` block of the write side, the same thread or task acquires either side at once. It may keep the read
-    guard beyond the block; nobody writes in between. Inside a block of the read side, acquiring the write side raises
-    :class:`~zkcoord.WouldDeadlock`, because two such threads would wait for each other.
+    Inside a ``with`` block of the write side, the same thread or task acquires either side at once. It may keep the
+    read guard beyond the block; nobody writes in between. Inside a block of the read side, acquiring the write side
+    raises :class:`~zkcoord.WouldDeadlock`, because two such threads would wait for each other.
 
     Any other call waits like that of another program, because an earlier guard may have gone to a worker. Only a reader
     joins a read lock that its own thread has acquired.
