@@ -12,7 +12,10 @@ export interface LogMessage {
   level: 'error' | 'warn' | 'info' | 'debug'
   /** The line, without a time. Never contains a secret. */
   message: string
-  /** The exception, if the line reports that the function of a leader, a shard or a served job has thrown one. Not enumerable. */
+  /**
+   * The exception, if the line reports that the function of a leader, a shard or a served job has thrown one. It is not
+   * enumerable, because an HTTP client's error may hold credentials.
+   */
   error?: unknown
 }
 

@@ -40,7 +40,8 @@ class Decision:
         """Returns ``RateLimit-Limit``, ``RateLimit-Remaining``, ``RateLimit-Reset`` and, if refused, ``Retry-After``.
 
         Times are rounded up to whole seconds, and are equal in a refusal.
-        A degraded decision has no ``RateLimit`` headers.
+        A degraded decision has no ``RateLimit`` headers. The headers follow
+        ``draft-ietf-httpapi-ratelimit-headers-06``.
         """
         headers = {}
         if not self.degraded:

@@ -224,7 +224,8 @@ class Turn(TurnOperations[Guard]):
     If its ``with`` block ends without an exception, the run has succeeded. The block waits until the servers have
     recorded that, and raises :class:`~zkcoord.LockLost` if the lock was lost before: then another client may run the
     job again. After the session timeout it raises :class:`~zkcoord.Indeterminate`. If the block raises, the run has
-    failed, and the next client that asks runs the job. A ``sys.exit(0)`` is a success, except in a signal handler.
+    failed, and the next client that asks runs the job. A ``sys.exit(0)`` is a success, except in a signal handler, in
+    another greenlet, or in the cleanup after Ctrl-C or SIGTERM.
 
     Attributes:
         guard: The guard of the job's lock, with the fencing token. The job must stop when it is lost.

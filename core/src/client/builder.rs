@@ -172,6 +172,9 @@ impl ClientBuilder {
     /// Sets the permissions of the nodes that this client creates. With [`auth`](Self::auth) or [`sasl`](Self::sasl) it is required, and
     /// otherwise the default is [`Acl::Open`].
     ///
+    /// Servers that are patched for CVE-2024-23944 send no events for nodes that a client cannot read, so change a lock's ACL only
+    /// while it is free. From ZooKeeper 3.8.4 and 3.9.2 on, `zkcoord doctor` cannot report the sequence numbers of such a lock.
+    ///
     /// # Examples
     /// ```no_run
     /// # use zkcoord::Client;
@@ -190,6 +193,9 @@ impl ClientBuilder {
     ///
     /// The servers log the end of a session with all these paths, and **do not start again** if that record is longer than twice their
     /// `jute.maxbuffer`. So raise that setting on all servers first, and give at most 1.9 times its value here.
+    ///
+    /// Precisely, the limit is 95 % of `jute.maxbuffer` plus `zookeeper.jute.maxbuffer.extrasize`, which are equal by default. A server
+    /// that exceeds it reports `Unreasonable length`. Any value is safe with `zookeeper.closeSessionTxn.enabled=false`.
     ///
     /// # Examples
     /// ```no_run

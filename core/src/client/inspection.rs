@@ -67,6 +67,9 @@ impl Client {
     ///
     /// The nodes are read one after the other, so together they are no snapshot. One round trip for each level of nodes.
     ///
+    /// Kinds are inferred from the nodes. Any unknown node with ephemeral children appears as a group. A decimal number, or 4 or 8
+    /// bytes that are not text, appears as a counter.
+    ///
     /// # Errors
     /// `INVALID_ARGUMENT`, `TIMEOUT`, `CONNECTION_LOST`, `CLOSED`, `FORKED`.
     ///
@@ -120,6 +123,10 @@ impl Client {
     /// These are idle rate limiters and window counters, expired keys of miss guards, and the records and stripes of clients that are
     /// gone. The options add old keys of jobs and empty directories. It is safe while clients use the path, and beside other sweeps.
     /// The leader's clock decides what has expired.
+    ///
+    /// What a killed client has left under a counter is deleted after an hour. A node is deleted only if it is open or has this
+    /// client's ACL, and the others are counted as refused. Records, stripes, keys of miss guards and empty containers are deleted
+    /// whatever their ACL.
     ///
     /// # Errors
     /// `TIMEOUT`, or with a timeout of 0 `CONNECTION_LOST`: what was deleted until then stays deleted. `NOT_AUTHORIZED` or `QUOTA` if the

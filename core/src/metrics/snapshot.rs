@@ -5,6 +5,22 @@ use crate::error::{Error, Result};
 /// A snapshot of a client's metrics; [`to_string`](ToString::to_string) gives Prometheus's text format. The snapshot is not
 /// atomic, so a call that ends meanwhile may show in one metric and not yet in another.
 ///
+/// The manual lists the metrics and their labels. The values of the labels mean the following:
+///
+/// - An acquire is `busy` if a try found the lock taken. With `handoff`, a cancelled acquire may count as waiting until it reaches the
+///   head of the queue.
+/// - A hold is `released` also when a leader resigns, a shard moves or the client closes. A lease that ends and is renewed before the
+///   program has noticed is no loss.
+/// - A change of a counter is an `error` if it failed with nothing written. A striped counter counts its writes, not its calls.
+/// - A decision is `denied` also if a limiter timed out for lack of permits, or a miss guard answered without a load. A timeout for
+///   lack of a response is an `error`.
+/// - A job has `failed` if no success is known to be stored. It is `skipped` if it was not due, was running elsewhere or was withdrawn.
+///   An `error` means that the turn could not be decided.
+///
+/// Cancelled changes and decisions are not counted. Counters without a name exist from the start, whereas gauges and histograms appear
+/// with the first call. Durations are in seconds, with bucket bounds of 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1,
+/// 2.5, 5, 10, 30, 60, 300 and 3600.
+///
 /// # Examples
 /// ```no_run
 /// # fn example(client: zkcoord::Client) -> zkcoord::Result<()> {

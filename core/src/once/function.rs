@@ -13,6 +13,7 @@ impl Once {
     /// ends or the next one is due.
     ///
     /// The job must stop when its guard is lost. If it has dropped its guard, it cannot learn of a loss, and is dropped then.
+    /// A job that finishes during a close, without having seen the stop, still succeeds.
     ///
     /// # Errors
     /// The error of `job`, after which the run has failed; those of [`begin`](Once::begin) and [`succeed`](crate::OnceRun::succeed).

@@ -76,6 +76,9 @@ impl Once {
     /// All triggers before that run starts count as one. A trigger during a run asks for another. A run that a planned
     /// stop interrupts gives its trigger back, unless the job is paused.
     ///
+    /// The run has the same due time as the last one. For a job that has never run, that is the latest scheduled time in the past. A
+    /// triggered run that fails is retried like any other, unless the job is paused.
+    ///
     /// # Errors
     /// As for [`resume`](Once::resume).
     ///
@@ -102,6 +105,8 @@ impl Once {
 
     /// Forgets all runs and attempts, so that the job is due at once, also for the replicas that are serving it. A run that is under
     /// way is not affected, and will count. A paused job stays paused.
+    ///
+    /// If a job's nodes are deleted in another way, as by a restore, a served schedule waits for its next time.
     ///
     /// # Errors
     /// `TIMEOUT`, with a timeout of 0 `CONNECTION_LOST`, if there is no connection; `INDETERMINATE` if the timeout passes after the

@@ -52,6 +52,14 @@ impl Once {
     /// late run that makes up for a missed one does not cost the next. If the job is started at another hour for several periods, its
     /// hour follows. For months, weekdays and times of the day, use a [`schedule`](Once::schedule).
     ///
+    /// For example, take a daily job that first ran at 2:00:
+    ///
+    /// - [`serve`](Once::serve) runs it at 2:00 each day. A run that is more than 5/8 of a period late, here after 17:00, moves the
+    ///   periods. Otherwise the next run could follow it at once.
+    /// - [`run`](Once::run) accepts a call from 20:00 on. If several runs in a row start at 15:00 instead, the periods move to 15:00.
+    /// - A [triggered](Once::trigger) run repeats the last period, so the run at 2:00 still takes place. With `run`, a triggered call
+    ///   that is at most five minutes early counts as the 2:00 run. That margin is never more than a quarter of the period.
+    ///
     /// # Examples
     /// ```no_run
     /// # use std::time::Duration;
@@ -80,6 +88,12 @@ impl Once {
     ///
     /// An expression that means other days in Quartz or Spring, such as `0 0 9 ? * 2-6`, is invalid. The error says how to write it.
     ///
+    /// Ranges do not wrap around, so write Friday to Monday as `FRI,SAT,SUN,MON`. With five fields, a day that starts with `*` makes
+    /// both the day and the weekday apply: `0 9 */2 * MON` runs on Mondays with an odd date.
+    ///
+    /// While hosts use two schedules, as in a deploy, the times of both apply. If the leader's clock is set back by more than 15
+    /// minutes and one interval, the job starts anew. After a smaller step it waits, and repeats no run.
+    ///
     /// # Examples
     /// ```no_run
     /// # fn example(client: zkcoord::Client) {
@@ -97,6 +111,8 @@ impl Once {
 
     /// Skips a time of the [schedule](Once::schedule) once it is older than this, even if the job has never run or its run has failed.
     /// By default there is no limit.
+    ///
+    /// When a triggered run is retried, the delay counts from the start of that run.
     ///
     /// # Examples
     /// ```no_run
@@ -119,6 +135,9 @@ impl Once {
     /// time, a [`trigger`](Once::trigger) or a [`forget`](Once::forget). A turn that is withdrawn is no attempt, nor is a run that a
     /// planned stop interrupts, such as closing the client. From the fourth such stop in a row, the hosts wait as after a failure.
     ///
+    /// A crash that closes its client looks like a planned stop. A deploy does use an attempt if SIGKILL follows
+    /// [`leave`](Once::leave), or if Node calls `process.exit()` without a close.
+    ///
     /// # Examples
     /// ```no_run
     /// # fn example(client: zkcoord::Client) {
@@ -137,6 +156,13 @@ impl Once {
     ///
     /// When daylight saving time skips a fixed time of the day, the job is due at the end of the gap. When it repeats one, the first
     /// counts.
+    ///
+    /// Single hours such as `*/15 2 * * *`, and steps of 12 hours or more, count as fixed times. Intervals such as `0 */6 * * *` or
+    /// `*/15 1-4 * * *` follow the clock instead, so an hourly job runs 23 or 25 times on those days.
+    ///
+    /// The system's rules are read from `/usr/share/zoneinfo`; `TZDIR` is ignored. If the hosts' rules differ, a local time runs once,
+    /// when the first host reaches it. Only a series of times that are as close together as that difference, such as `0 9-17 * * *`,
+    /// gains a run at its end.
     ///
     /// # Examples
     /// ```no_run

@@ -7,6 +7,10 @@ object, it names the kind and exits with 65. A mutex, election or job may
 still share its path with a counter, limiter or value, and a mutex with a job,
 though neither excludes the other. A binary value of 4 or 8 bytes looks like a
 counter, so zkcoord value needs --force for it.
+
+Only commands that store something create a missing chroot; the others warn
+about it. Paths are taken as they are stored, so a name from key_path is
+percent-encoded. In a crontab, write % as \\%, and in a systemd unit as %%.
 """,
     "ENVIRONMENT": """
 The command of lock, once and elect inherits all open files, and gets the
@@ -70,13 +74,13 @@ If the servers stop responding, the lock's lease runs out. With a session
 timeout of T, the command and its descendants receive these signals:
 
   the lease is down to --grace plus T/32, by default after about T/3
-      SIGTERM. If a server responds within the grace period, the lock is kept
-      and surviving processes continue
+      SIGTERM. If a server responds within --grace, the lock is kept and
+      surviving processes continue
   the lease is down to T/32
       SIGKILL, before another client can acquire the lock
   another client deletes the lock's node or ends the session
-      SIGTERM immediately, and SIGKILL within the grace period. The next
-      waiter may already hold the lock
+      SIGTERM immediately, and SIGKILL within --grace. The next waiter
+      may already hold the lock
 
 Send the token with every write, because three cases are not covered:
 
@@ -90,6 +94,29 @@ Send the token with every write, because three cases are not covered:
   killed.
 
 After --max-hold has stopped a command, an exit code of 0 becomes 76.
+""",
+    "DIFFERENCES FROM FLOCK": """
+Most of these arise because the command has its own process group, which a
+loss must be able to kill.
+
+- After SIGTERM, flock dies and the command runs on. zkcoord forwards the
+  signal and waits for the command.
+- If the command handles Ctrl-C and exits with a code other than 130, the
+  calling script goes on, as it would without a wrapper. Under flock it ends.
+- A command that reads more input after Ctrl-C counts as having handled the
+  key, unless it is not a shell and exits with 130. zkcoord can tell this only
+  on Linux, at the user's own terminal, and if the input is not redirected.
+- A command that ignores Ctrl-Z runs on, to keep the lock.
+- kill 0 in the command reaches only the command's group, not the caller.
+- A pipeline and the command take turns at the terminal, starting with the
+  command. openssl's prompt fails out of turn.
+- If a calling script, or a pager in it, reads or configures the terminal while
+  the command runs, the whole job stops until fg.
+- A missing command gives the exit code 127 instead of 69.
+- The environment changes as described above. In the C locale, it also gains
+  LC_CTYPE=C.UTF-8.
+- A closed standard stream becomes /dev/null.
+- SIGPIPE and SIGXFSZ get their default action, even if the caller ignores them.
 """,
     "JSON": """
 With --json, each result or change is one JSON object on its own line. Later

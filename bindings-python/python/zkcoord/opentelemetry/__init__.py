@@ -38,6 +38,10 @@ def instrument(
 
     The figures of several clients are added up. A child of ``fork()`` reports only the clients that it has made.
 
+    OpenTelemetry cannot import a histogram, so each duration is recorded separately, and the minimum and maximum
+    are estimates. A span has the attributes ``zkcoord.kind``, ``zkcoord.name``, ``zkcoord.result``,
+    ``zkcoord.path``, ``zkcoord.token`` and ``zkcoord.position``, which is the position in the queue.
+
     Args:
         client: A client for threads or for asyncio.
         meter_provider: ``None``: the global one, also if it is set later.

@@ -94,6 +94,14 @@ pub(crate) use shared::{describe, expiry};
 /// client has asked for permits with the stricter one for 20 seconds. Two limits need two paths: a client that keeps alternating
 /// between two periods fails with `INVALID_ARGUMENT`.
 ///
+/// Permits that were used before a change still count. If neither of two limits is stricter, both hold during the change: 10 a second
+/// and 100 a minute give 100 a minute with a burst of 10. If another program has a shorter period, the node forgets older permits, and
+/// only those that the next client had seen count again. Other clients' waiters notice a change within ten seconds and queue again, so
+/// they can be overtaken.
+///
+/// The limit applies to the moments at which permits are granted, so waiters whose event loop was blocked meanwhile all continue at
+/// once.
+///
 /// # Examples
 /// ```no_run
 /// # use std::time::Duration;

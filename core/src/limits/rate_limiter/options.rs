@@ -68,7 +68,7 @@ impl RateLimiter {
     }
 
     /// Marks the numbers of this handle as placeholders, for a binding whose caller gave none. The handle uses the stored limit, and
-    /// its calls for permits fail while there is none.
+    /// its calls for permits fail while there is none. `peek` then uses the placeholders, which are 100 a second.
     #[doc(hidden)]
     #[must_use]
     pub fn without_numbers(mut self) -> RateLimiter {
@@ -86,6 +86,9 @@ impl RateLimiter {
     /// counts from the loss of the connection, so later calls are answered at once until there is a connection again. Other errors,
     /// like `NOT_AUTHORIZED`, are not affected. Such answers show in [`Decision::degraded`](crate::Decision::degraded),
     /// the metrics and the log.
+    ///
+    /// A server that stays too slow to grant permits counts as an outage. If `acquire` times out before that is known, it fails with an
+    /// error that [is unreachable](crate::Error::is_unreachable), even with `Allow`.
     ///
     /// # Examples
     /// ```no_run

@@ -65,6 +65,8 @@ impl SweepOptions {
     /// deletes whatever replaces that node, so do not set this where values, counters or limiters are stored at the paths of
     /// former directories.
     ///
+    /// Avoid it on a directory that has its own quota, too.
+    ///
     /// # Examples
     /// ```
     /// let options = zkcoord::SweepOptions::new().empty_directories(true);

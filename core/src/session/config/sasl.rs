@@ -9,6 +9,9 @@ use crate::session::wire::load_kerberos;
 ///
 /// A server has one mechanism, which its JAAS file sets. SASL encrypts nothing: use [`Tls`](crate::Tls) for that.
 ///
+/// If a login is refused after a reconnect, the client loses its locks, logs a warning and keeps trying. Before ZooKeeper 3.5.9, a
+/// failed login can look like an outage.
+///
 /// # Examples
 /// ```no_run
 /// use zkcoord::{Acl, Client, Sasl};

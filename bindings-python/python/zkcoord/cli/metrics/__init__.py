@@ -19,7 +19,18 @@ from zkcoord.errors import InvalidArgument, ZkcoordError
 _DESCRIPTION = """\
 Exports the locks, elections, jobs, groups and counters at and under each PATH in Prometheus's
 text format, whichever library created them. Prints the metrics once, or serves them with
---port. zkcoord_up is 0 if the servers could not be read.
+--port. zkcoord_up is 0 if the servers could not be read, and nothing else is reported then.
+
+For each PATH, zkcoord_scan_objects counts the objects; free locks, empty groups and jobs that
+never ran have no series. zkcoord_scan_unreadable_objects counts those hidden by an ACL or a
+newer format, which are named on stderr. zkcoord_scan_duration_seconds is the time of the scan.
+
+An object has at most eight series. zkcoord_scan_omitted_objects counts the objects beyond
+--max-objects. The given paths have priority, followed by elections, jobs and groups, locks by
+the length of their queue, counters, and job keys.
+
+The exporter needs only read permission, except for jobs with a period or schedule, where
+reading the servers' clock takes a small transaction.
 """
 _EPILOG = """\
 examples:

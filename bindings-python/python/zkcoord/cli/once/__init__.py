@@ -32,6 +32,9 @@ A run succeeds if the command exits with 0 on its own. If it fails or its host d
 host to ask runs it again. The servers' clock decides when a run is due; see docs/once.md.
 The command gets its scheduled time in ZKCOORD_DUE, like 2026-01-31T02:00:00Z. The rest of
 the environment and signals work as for zkcoord lock.
+
+A job that is backing off or given up exits with 75 even with --skip-ok. Each key has its own
+status, so pass --key to --status; without it, no key is checked and the exit code is 0.
 """
 _EPILOG = """\
 examples:

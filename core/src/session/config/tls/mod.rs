@@ -33,6 +33,11 @@ pub(super) use credentials::is_host_name;
 /// renewed certificates need no restart. If the new contents of a file cannot be used, the client continues with the previous
 /// ones.
 ///
+/// PEM may be ASCII or UTF-8; for other formats, the error gives a command that converts the file. A failed handshake is retried until
+/// the connect timeout, because other servers may be ready. A server's name with an underscore is verified, but not sent as SNI.
+///
+/// A client with a certificate is authenticated by it, with the scheme `x509` and the certificate's subject.
+///
 /// # Examples
 /// ```no_run
 /// use zkcoord::{Client, Tls};
