@@ -280,11 +280,11 @@ def rates(part: Result, labels: tuple[str, ...]) -> str:
     return table(["workload", *map(heading, labels)], lines)
 
 
-def relative(part: Result) -> str:
-    """Returns a table of the rate of each contestant, divided by that of zkcoord in Rust."""
+def relative(part: Result, shown_elsewhere: tuple[str, ...]) -> str:
+    """Returns a table of the rates divided by that of zkcoord in Rust, without those that other tables show."""
     workloads = {workload["title"]: by_label(workload) for workload in part["workloads"]}
     every = dict.fromkeys(label for rows in workloads.values() for label in rows)
-    labels = [label for label in every if label != "zkcoord"]
+    labels = [label for label in every if label not in ("zkcoord", *shown_elsewhere)]
     lines = []
     for title, rows in workloads.items():
         ours = rows["zkcoord"]["ops_per_s"]
@@ -339,8 +339,8 @@ def page(text: str, parts: dict[str, Result]) -> str:
         "fleet": fleet(parts["fleet"], parts["hot"]),
         "three-nodes": rates(parts["three-nodes"], ("zkcoord", "Curator", "crate", PYTHON, "kazoo")),
         "service": rates(parts["service"], service),
-        "languages": relative(parts["languages"]),
-        "others": relative(parts["others"]),
+        "languages": relative(parts["languages"], (C, PYTHON)),
+        "others": relative(parts["others"], (PYTHON, "zkcoord, Node")),
         "counts": counts(parts["counts"]),
         "memory": memory(parts["memory"]),
     }
