@@ -66,6 +66,7 @@ shares_paths() {
         (cd "$sources" && CARGO_TARGET_DIR=target PYO3_BUILD_EXTENSION_MODULE=1 cargo build --quiet --package zkcoord-python) &&
         cp "$sources/target/debug/lib_zkcoord.so" "$packages/zkcoord/_zkcoord.abi3.so" &&
         python $folder/upgrade.py "$packages" &&
+        python $folder/upgrade_mixed.py "$packages" &&
         PYTHONPATH=tests/kit/python python $folder/upgrade_jobs.py "$packages"
 }
 
