@@ -113,7 +113,7 @@ export class LockCalls {
 function turnTimedOut({ paths }: Subject): never {
   const why =
     'held by another call inside the same run(), whose calls take turns; if that is the caller itself, nest with run() instead of ' +
-    'acquire(), or use asOwner()'
+    'acquire(). Or wrap the outer run() in asOwner(), whose calls do not exclude each other'
   throw Object.assign(new AcquireTimeoutError(`timed out acquiring lock ${paths[0]}: ${why}`), { unreachable: false })
 }
 

@@ -129,7 +129,7 @@ function complete(work: Work, outcome: Parameters<Work['complete']>, thrown?: { 
 export function printJobFailure(thrown: unknown): void {
   let text = UNPRINTABLE
   try {
-    text = withCauses(thrown, String(Object(thrown).stack ?? thrown), '\n')
+    text = withCauses(thrown, String(Object(thrown).stack ?? Object(thrown).message ?? thrown), '\n')
   } catch {
     // Any value can be thrown.
   }
