@@ -143,7 +143,7 @@ export class Guard {
   }
 
   /**
-   * All nodes of the guard with their tokens; for several locks, in the order of their paths. Each token fences what its
+   * All nodes of the guard with their tokens; for several locks, sorted by their paths. Each token fences what its
    * own lock protects, so compare tokens of the same path only. The first one is {@link Guard.token}.
    */
   get tokens(): NodeToken[] {
@@ -152,7 +152,7 @@ export class Guard {
 
   /**
    * Returns the fencing token of the lock at `path`. Each lock of a {@link MultiMutex} has its own, and {@link Guard.token} fences
-   * only the first.
+   * only the path that sorts first.
    *
    * @throws {@link InvalidArgumentError} if the guard holds no mutex or read/write lock at `path`
    *

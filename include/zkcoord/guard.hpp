@@ -45,7 +45,8 @@ public:
     std::uint64_t token() const && = delete;
 
     /**
-     * Returns the fencing token of the lock at `path`. Each lock of a MultiMutex has its own, and token() fences only the first.
+     * Returns the fencing token of the lock at `path`. Each lock of a MultiMutex has its own, and token() fences only the
+     * path that sorts first.
      * Throws Status::invalid_argument if the guard holds no mutex or read/write lock there.
      */
     std::uint64_t token_of(const std::string &path) const & {
@@ -64,7 +65,7 @@ public:
     std::string node() const { return capi() ? zkcoord_guard_node(capi()) : ""; }
 
     /**
-     * Returns every node of the guard with its token: for a MultiMutex in the order of the paths, for a Semaphore one for
+     * Returns every node of the guard with its token: for a MultiMutex sorted by path, for a Semaphore one for
      * each permit. Each token fences what its own lock protects: compare only tokens of the same path. token() is the first
      * one.
      */

@@ -96,7 +96,7 @@ pub extern "C" fn zkcoord_guard_token_at(guard: Option<&zkcoord_guard>, index: u
 
 exported! {
     /// Stores the fencing token of the guard's lock at `path` in `*out`. Each lock of a multi mutex has its own, and
-    /// zkcoord_guard_token() fences only the first.
+    /// zkcoord_guard_token() fences only the path that sorts first.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the guard holds no mutex or read/write lock at `path`.
     fn zkcoord_guard_token_of(guard: Option<&zkcoord_guard>, path: *const c_char) -> u64 {

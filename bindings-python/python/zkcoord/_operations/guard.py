@@ -45,7 +45,7 @@ class GuardOperations(PublicObject):
     def token_of(self, path: str) -> int:
         """Returns the fencing token of the lock at ``path``.
 
-        Each lock of a multi-mutex has its own, and :attr:`token` fences only the first.
+        Each lock of a multi-mutex has its own, and :attr:`token` fences only the path that sorts first.
 
         Raises:
             InvalidArgument: The guard holds no mutex or read/write lock at ``path``.
@@ -69,7 +69,7 @@ class GuardOperations(PublicObject):
 
     @property
     def tokens(self) -> list[tuple[str, int]]:
-        """Every node of the guard with its token. A guard of several locks lists them in the order of their paths.
+        """Every node of the guard with its token. A guard of several locks lists them sorted by their paths.
 
         Each token fences the writes that its own lock protects: compare only tokens of the same path. :attr:`token` is
         the first one.

@@ -204,7 +204,7 @@ impl Guard {
     }
 
     /// Returns the fencing token of the lock at `path`. Each lock of a [`MultiMutex`](crate::MultiMutex) has its own, and
-    /// [`token`](Guard::token) fences only the first.
+    /// [`token`](Guard::token) fences only the path that sorts first.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the guard holds no mutex or read/write lock at `path`; `FORKED` in a child of fork().
