@@ -1257,7 +1257,7 @@ ZKCOORD_API uint64_t zkcoord_guard_token_at(const zkcoord_guard *guard, size_t i
 
 /**
  * Stores the fencing token of the guard's lock at `path` in `*out`. Each lock of a multi mutex has its own, and
- * zkcoord_guard_token() fences only the first.
+ * zkcoord_guard_token() fences only the path that sorts first.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if the guard holds no mutex or read/write lock at `path`.
  */
@@ -1861,8 +1861,8 @@ ZKCOORD_API void zkcoord_mutex_free(zkcoord_mutex *mutex);
  * Asynchronous calls exclude each other, also on one thread: each is an owner of its own, unless
  * zkcoord_mutex_options_set_owner() or zkcoord_set_thread_owner() names the owner.
  *
- * A lost lock does not count as held: its guards stay lost, and an acquire queues again. For other owners it behaves
- * like a zkcoord_mutex.
+ * Re-entering a lost lock fails with ZKCOORD_STATUS_LOCK_LOST. Once the owner knows of the loss, its next acquire queues
+ * again. For other owners it behaves like a zkcoord_mutex.
  */
 typedef struct zkcoord_reentrant_mutex zkcoord_reentrant_mutex;
 
@@ -1982,8 +1982,8 @@ ZKCOORD_API void zkcoord_reentrant_mutex_free(zkcoord_reentrant_mutex *mutex);
 /* The read/write lock ---------------------------------------------------------------------------------------------- */
 
 /**
- * A read/write lock: any number of readers, or one writer, granted in order of arrival. Readers cannot starve a
- * writer: readers that arrive after it wait for it.
+ * A read/write lock: any number of readers, or one writer, granted in order of arrival. Readers that arrive after a
+ * writer wait for it, unless they join a read lock of their own thread or owner.
  *
  * By default it has no owner: a writer waits for all other guards, even those of its own thread, and a blocking reader
  * joins a read lock that its thread has acquired. zkcoord_mutex_options_set_owner() and zkcoord_set_thread_owner() name an

@@ -33,8 +33,7 @@ export interface ReentrantMutexOptions {
  * nested calls take turns, so that concurrent tasks still exclude each other. Inside {@link asOwner}, all calls share the lock at
  * once. All guards of an owner share one node and one token, and the lock is released with the last of them.
  *
- * A lost lock does not count as held: its guards stay lost, and the next call queues again. But inside a `run` that has lost the
- * lock in an outage, that call rejects with {@link LockLostError}.
+ * Re-entering a lost lock rejects with {@link LockLostError}. Outside its `run`, an owner that knows of the loss queues again.
  */
 export class ReentrantMutex {
   readonly #calls: LockCalls

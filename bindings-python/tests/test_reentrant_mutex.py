@@ -1,6 +1,6 @@
 import pytest
 import zkcoord
-from conftest import Background, Sandbox
+from conftest import TIMEOUT, Background, Sandbox
 from zkcoord import Client
 
 
@@ -60,3 +60,17 @@ def test_the_scheme_decides_the_names_of_nodes(client: Client) -> None:
 
 def test_repr(client: Client) -> None:
     assert repr(client.reentrant_mutex("/a/lock")) == "<zkcoord.ReentrantMutex /a/lock>"
+
+
+@pytest.mark.parametrize("kind", ["reentrant", "write"])
+def test_a_block_whose_session_has_expired_is_not_re_entered(
+    sandbox: Sandbox, client: Client, kind: str
+) -> None:
+    lock = client.reentrant_mutex("/lock") if kind == "reentrant" else client.rw_lock("/lock").write
+    with lock as outer:
+        sandbox.expire_holder("/lock")
+        assert outer.lost.wait(TIMEOUT)
+        with pytest.raises(zkcoord.LockLost):
+            lock.acquire(timeout=TIMEOUT)
+    with lock.acquire(timeout=TIMEOUT) as again:
+        assert again.token > outer.token

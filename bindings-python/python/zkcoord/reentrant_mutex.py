@@ -9,8 +9,10 @@ class ReentrantMutex(Mutex):
     """A mutex that the thread that holds it may acquire again. Made by ``client.reentrant_mutex(path)``.
 
     Acquiring it again makes no request: the guards share one node and one token, including those of other objects that
-    the same client made for the path. The lock is released when the last of the guards is released, by any thread. A
-    lost lock does not count as held: its guards stay lost, and :meth:`acquire` queues again.
+    the same client made for the path. The lock is released when the last of the guards is released, by any thread.
+
+    Re-entering a lost lock raises :class:`LockLost`. Outside its ``with`` block, an owner that knows of the loss
+    queues again.
 
     The owner is the thread, or the greenlet where there are greenlets. Tasks of asyncio share a thread, and so can
     requests with FastAPI ``def`` dependencies. While one of them holds the lock, the others get

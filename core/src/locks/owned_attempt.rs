@@ -6,8 +6,9 @@
 //! 3. If it holds the write lock and asks for the read lock, the write lock is downgraded at its position in the queue
 //!    (`owner/downgrade.rs`).
 //! 4. If it holds the lock in another role, the attempt fails with `WOULD_DEADLOCK`.
-//! 5. If it has lost the lock in a lapse, a mutex with a bare guard yields. Any other node stays for its code, and the attempt fails
-//!    (`held/retention.rs`).
+//! 5. If it has lost the lock that it would re-enter, and is inside that lock's block or has not been told, the attempt fails with
+//!    `LOCK_LOST`. Otherwise, after a lapse, a mutex with a bare guard yields. Any other node stays for its code, and the attempt
+//!    fails (`held/retention.rs`).
 //! 6. Otherwise it queues like any other contender (`queue/`), and the new hold is recorded.
 //!
 //! Before all that, a read lock joins one that the same thread or task has asked for, whoever owns it (`owner/`).
@@ -162,7 +163,7 @@ impl OwnedLockAttempt {
                     hold.held_node().warn_if_abandoned();
                     Some(hold)
                 }
-                // The downgrade returns `None` if the write lock was lost. The next iteration then queues for the read lock.
+                // The downgrade returns `None` if the write lock was lost. The next iteration then takes step 5.
                 Route::Downgrade(write) => Box::pin(self.downgrade().acquire(&write)).await?,
                 Route::Queue => {
                     // Give up the owner's lost nodes first, or the new node would wait behind them (step 5).

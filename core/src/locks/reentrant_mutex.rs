@@ -15,9 +15,12 @@ use crate::stats::WaitStats;
 /// lock together. While the owner holds the lock, it acquires it again at once, without any request, through any handle of the same
 /// client: the guards share one node and one token. The lock is released when the last of them is released or dropped.
 ///
-/// A lost lock does not count as held: its guards stay lost, and the next acquire queues again. If the same owner holds the path
-/// through a plain [`Mutex`], an acquire fails with `WOULD_DEADLOCK` if that mutex knew its [owner](Mutex::owned_by), and
-/// otherwise waits forever. For other clients it is a mutex like any other: see [`Mutex`] for the libraries that it excludes.
+/// Re-entering a lost lock fails with `LOCK_LOST`. Once the owner knows of the loss, its next acquire queues again.
+///
+/// If the same owner holds the path through a plain [`Mutex`], an acquire fails with `WOULD_DEADLOCK` if that mutex knew its
+/// [owner](Mutex::owned_by), and otherwise waits forever.
+///
+/// For other clients it is a mutex like any other: see [`Mutex`] for the libraries that it excludes.
 ///
 /// # Examples
 /// ```no_run

@@ -167,6 +167,22 @@ fn a_lost_lock_does_not_count_as_held() {
 }
 
 #[test]
+fn a_nested_acquire_reports_a_loss_that_its_owner_has_not_seen() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let owner = zkcoord::thread_owner();
+    let (lock, rw_lock) =
+        (client.reentrant_mutex("/lock").owned_by(owner), client.rw_lock("/rw").owned_by(owner));
+    let _outer = (lock.acquire().wait().unwrap(), rw_lock.write().acquire().wait().unwrap());
+    let witness = client.mutex("/witness").acquire().wait().unwrap();
+    shared().expire(client.session_id().unwrap()).unwrap();
+    witness.lost().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(lock.acquire().timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::LockLost);
+    assert_eq!(rw_lock.read().acquire().timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::LockLost);
+    assert!(lock.acquire().timeout(TIMEOUT).wait().unwrap().is_held(), "the owner now knows of the loss");
+}
+
+#[test]
 fn a_lost_lock_whose_node_still_exists_is_acquired_with_a_new_node() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();

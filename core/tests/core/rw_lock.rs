@@ -233,10 +233,11 @@ fn a_lost_write_lock_is_not_downgraded() {
     sandbox.await_children("/lock", 2);
     // The holder does not know this yet.
     sandbox.observer.delete(&sandbox.path(writing.node())).unwrap();
+    assert_eq!(lock.read().acquire().timeout(TIMEOUT).wait().unwrap_err().code(), ErrorCode::LockLost);
+    assert_eq!(writing.lost().timeout(TIMEOUT).wait().unwrap(), Loss::NodeDeleted);
     let mut reading = lock.read().acquire();
     let next = next.wait_for(TIMEOUT).unwrap().unwrap();
     assert!(is_waiting(&mut reading));
-    assert_eq!(writing.lost().timeout(TIMEOUT).wait().unwrap(), Loss::NodeDeleted);
     drop(next);
     let reading = reading.wait_for(TIMEOUT).unwrap().unwrap();
     assert!(reading.token() > writing.token());

@@ -24,8 +24,8 @@ use crate::time::timed;
 /// Asynchronous calls exclude each other, also on one thread: each is an owner of its own, unless
 /// zkcoord_mutex_options_set_owner() or zkcoord_set_thread_owner() names the owner.
 ///
-/// A lost lock does not count as held: its guards stay lost, and an acquire queues again. For other owners it behaves
-/// like a zkcoord_mutex.
+/// Re-entering a lost lock fails with ZKCOORD_STATUS_LOCK_LOST. Once the owner knows of the loss, its next acquire queues
+/// again. For other owners it behaves like a zkcoord_mutex.
 pub struct zkcoord_reentrant_mutex {
     mutex: ReentrantMutex,
     owner: Owner,

@@ -12,8 +12,8 @@ use crate::owner::Owner;
 use crate::pointer::{free, given, handle};
 use crate::text::text;
 
-/// A read/write lock: any number of readers, or one writer, granted in order of arrival. Readers cannot starve a
-/// writer: readers that arrive after it wait for it.
+/// A read/write lock: any number of readers, or one writer, granted in order of arrival. Readers that arrive after a
+/// writer wait for it, unless they join a read lock of their own thread or owner.
 ///
 /// By default it has no owner: a writer waits for all other guards, even those of its own thread, and a blocking reader
 /// joins a read lock that its thread has acquired. zkcoord_mutex_options_set_owner() and zkcoord_set_thread_owner() name an

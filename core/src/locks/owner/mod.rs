@@ -2,7 +2,7 @@
 //! on itself.
 //!
 //! An owner is a number that the caller gives for a thread or a task. Its holds are recorded for each path of a client. Only a
-//! lock that is certainly held counts: a lost lock is queued for again, unless its node must stay.
+//! lock that is certainly held can be re-entered.
 //!
 //! A side of a read/write lock is also recorded for the thread or task that has merely asked for it. That one may have passed the
 //! guard to a worker, so it never shares a write lock. It does join its read lock, or it would wait for itself behind a writer.
@@ -201,7 +201,8 @@ impl Entry {
     /// (`held/retention.rs`, step 4).
     ///
     /// # Errors
-    /// If a node must stay: `LOCK_LOST` for a call that would have re-entered it, and otherwise `WOULD_DEADLOCK`.
+    /// `LOCK_LOST` for a call that would have re-entered a lost lock, unless its guard is bare and the program knows of the loss.
+    /// Otherwise `WOULD_DEADLOCK` if a node must stay.
     pub(crate) fn yield_lost(&self, path: &ZnodePath, want: Role) -> Result<(), Error> {
         for held in self.records().iter().filter(|held| !held.hold.has_ended() && !held.hold.is_certain()) {
             let (role, hold, node) = (held.role, &held.hold, held.hold.held_node());
@@ -209,21 +210,22 @@ impl Entry {
             if held.is_foreign_to(want) && (!node.is_retained() || node.has_block()) {
                 continue;
             }
+            // Readers do not exclude each other.
+            if (role, want) == (Role::Read, Role::Read) {
+                continue;
+            }
+            // With a new node and its newer token, nested code could write what the outer code has read under the lost lock.
+            let is_nested = node.has_block() || node.is_unaware();
+            if is_nested && matches!(verdict(want, &[role]), Verdict::Join | Verdict::Downgrade) {
+                hold.note_failed_check();
+                hold.check_state()?;
+            }
             if matches!(role, Role::Mutex | Role::Reentrant) && !node.has_block() {
                 node.lose_if_uncertain();
                 node.yield_if_bare();
             }
-            let stays = node.is_retained() || node.is_current() && !node.session().is_gone();
-            match (stays, node.has_block()) {
-                (false, _) => {}
-                // Readers do not exclude each other.
-                _ if (role, want) == (Role::Read, Role::Read) => {}
-                (true, true) if matches!(verdict(want, &[role]), Verdict::Join | Verdict::Downgrade) => {
-                    hold.note_failed_check();
-                    hold.check_state()?;
-                }
-                (true, true) => return Err(would_deadlock(path, LOST_IN_BLOCK)),
-                (true, false) => return Err(would_deadlock(path, LOST_BARE)),
+            if node.is_retained() || node.is_current() && !node.session().is_gone() {
+                return Err(would_deadlock(path, if node.has_block() { LOST_IN_BLOCK } else { LOST_BARE }));
             }
         }
         Ok(())
