@@ -1,10 +1,10 @@
 //! Logins by SASL. What Kerberos does without tickets or without its KDC is in `bindings-python/tests/test_sasl.py`, because the
 //! library reads its settings from the environment.
 
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::LazyLock;
-use std::{env, fs, thread};
+use std::{env, fs, io, thread};
 
 use zkcoord::{Acl, Client, ClientBuilder, ErrorCode, Sasl, State, Tls};
 use zkcoord_testkit::wire::{Decoder, Encoder, read_frame, write_frame};
@@ -187,6 +187,31 @@ fn arguments_are_checked_and_not_shown() {
     ] {
         let message = refusal(builder(&shared().hosts()).sasl(sasl).wait(false), ErrorCode::InvalidArgument);
         assert!(message.starts_with(name), "{message}");
+    }
+}
+
+#[test]
+fn the_answer_to_a_login_may_overtake_that_to_the_handshake() {
+    // Relays a single connection, and swaps the server's first two answers, as Netty sometimes does.
+    let swap = |listener: TcpListener, upstream: String| {
+        let (mut client, mut server) = (listener.accept()?.0, TcpStream::connect(upstream)?);
+        let (mut from, mut to) = (client.try_clone()?, server.try_clone()?);
+        thread::spawn(move || io::copy(&mut from, &mut to).and(to.shutdown(Shutdown::Both)));
+        let (first, second) = (read_frame(&mut server)?, read_frame(&mut server)?);
+        second.into_iter().chain(first).try_for_each(|answer| write_frame(&mut client, &answer))?;
+        io::copy(&mut server, &mut client)
+    };
+    for is_sasl in [true, false] {
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
+        let builder =
+            builder(&format!("{}{}", listener.local_addr().unwrap(), fresh_root())).acl(Acl::Creator);
+        let (builder, upstream) = match is_sasl {
+            true => (builder.sasl(alice()), server().hosts()),
+            false => (builder.auth("digest", "alice:secret"), shared().hosts()),
+        };
+        thread::spawn(move || swap(listener, upstream));
+        let client = builder.connect().wait().unwrap();
+        assert_eq!(client.counter("/counter").add(1).timeout(TIMEOUT).wait().unwrap(), 1);
     }
 }
 

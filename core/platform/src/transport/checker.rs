@@ -5,7 +5,8 @@
 //! one that its request can have:
 //!
 //! 1. The bytes that are sent are split into frames (`frames.rs`). Each request is remembered until it is answered (`requests.rs`).
-//! 2. The bytes that are received are split into frames too. The length of a frame has a limit.
+//! 2. The bytes that are received are split into frames too. The length of a frame has a limit. The handshake's answer
+//!    comes first (`overtaking.rs`).
 //! 3. The server answers requests in the order in which they were sent. Each answer is checked against its request
 //!    (`answers.rs`): its fields must fill the frame exactly.
 //! 4. All bytes before the last piece of a frame are handed on as they arrive, so that a long answer over a slow line counts
@@ -22,6 +23,7 @@ use std::task::{Poll, ready};
 use crate::transport::answers::{Answers, Incoming};
 use crate::transport::frames::{Frames, Reason};
 use crate::transport::numbers::Numbers;
+use crate::transport::overtaking::FirstAnswers;
 use crate::transport::peer::Peer;
 use crate::transport::pings::{PING, Pings};
 use crate::transport::requests::Requests;
@@ -32,6 +34,7 @@ use crate::transport::step::Step;
 pub struct Checker {
     state: State,
     numbers: Numbers,
+    first_answers: FirstAnswers,
     peer: Peer,
     /// Set while a ping of our own is unanswered.
     pings: Option<Pings>,
@@ -39,8 +42,8 @@ pub struct Checker {
 
 impl Default for Checker {
     fn default() -> Checker {
-        let (state, numbers) = Default::default();
-        Checker { state, numbers, peer: Peer::current(), pings: None }
+        let (state, numbers, first_answers) = Default::default();
+        Checker { state, numbers, first_answers, peer: Peer::current(), pings: None }
     }
 }
 
@@ -154,7 +157,10 @@ impl Checker {
         buffer: &mut [u8],
         mut read: impl FnMut(&mut [u8]) -> Poll<Result<usize>>,
     ) -> Poll<Result<usize>> {
-        let count = ready!(read(buffer))?;
+        let count = ready!(match &self.state {
+            State::On(on) => self.first_answers.poll_read(buffer, on.requests.pending(), read),
+            State::Undecided | State::Off => read(buffer),
+        })?;
         Poll::Ready(self.receive(&mut buffer[..count]))
     }
 }

@@ -8,6 +8,7 @@
 //! | `timer.rs`, `tcp.rs`, `tls/` | what takes the place of each crate, and how it differs |
 //! | `checker.rs` | the checks of a connection, over `frames.rs`, `requests.rs` and `answers.rs` |
 //! | `numbers.rs` | request numbers that differ from connection to connection |
+//! | `overtaking.rs` | the order of the answers to a handshake and a login |
 //! | `pings.rs` | the pings that the core asks for |
 //! | `peer.rs`, `step.rs` | what passes between the core and a connection that zookeeper-client owns |
 
@@ -19,6 +20,7 @@ mod code;
 mod fields;
 mod frames;
 mod numbers;
+mod overtaking;
 mod peer;
 mod pings;
 mod requests;

@@ -49,6 +49,11 @@ pub(crate) struct Requests {
 }
 
 impl Requests {
+    /// Returns the number of requests that await an answer, without the handshake and pings.
+    pub(crate) fn pending(&self) -> usize {
+        self.pending.len()
+    }
+
     /// Removes the request that is answered by an answer with this number. The server answers in order, except for
     /// authentication (`ZooKeeperServer.processPacket`), for operations that it does not know (`ZooKeeperServer.submitRequestNow`), and for
     /// writes without permission or with an invalid ACL if `enableEagerACLCheck` is set, all of which it answers at once.
