@@ -1,3 +1,8 @@
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
 import pytest
 from conftest import Sandbox, encrypted_key
 from zkcoord_command import call, run
@@ -37,3 +42,30 @@ def test_the_password_of_a_key_is_not_passed_on_to_the_command(secure: ZooKeeper
     assert "set tls.key_password" in call(sandbox, *known, "doctor", "/lock").err
     ran = run(sandbox, *known, "lock", "/lock", "--", "env", ZKCOORD_TLS_KEY_PASSWORD="secret\n")
     assert (ran.code, "KEY_PASSWORD" in ran.out) == (0, False), ran.err
+
+
+# Resolves the names that begin with zk_, and no other.
+RESOLVER = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <netdb.h>
+#include <string.h>
+int getaddrinfo(const char *name, const char *port, const struct addrinfo *hints, struct addrinfo **found) {
+    __typeof__(getaddrinfo) *real = dlsym(RTLD_NEXT, "getaddrinfo");
+    return name && !strncmp(name, "zk_", 3) ? real("127.0.0.1", port, hints, found) : EAI_NONAME;
+}
+"""
+
+
+@pytest.mark.skipif(
+    sys.platform != "linux" or not shutil.which("cc"), reason="needs LD_PRELOAD and a compiler"
+)
+def test_a_name_with_an_underscore_works_and_is_verified(secure: ZooKeeper, tmp_path: Path) -> None:
+    resolver, tls = str(tmp_path / "resolver.so"), secure.tls
+    compiler = ["cc", "-shared", "-fPIC", "-xc", "-", "-o", resolver, "-ldl"]
+    subprocess.run(compiler, input=RESOLVER, text=True, check=True)
+    read = ["counter", "/n", "--tls-ca", tls["ca"], "--tls-cert", tls["cert"], "--tls-key", tls["key"]]
+    right, wrong = (["--hosts", tls["hosts"].replace("localhost", name)] for name in ("zk_1", "zk_2"))
+    assert run(None, *read, *right, LD_PRELOAD=resolver) == (0, "0\n", "")
+    refused = run(None, *read, *wrong, "--connect-timeout", "3", LD_PRELOAD=resolver)
+    assert (refused.code, 'not valid for name "zk_2"' in refused.err) == (69, True), refused

@@ -2,6 +2,7 @@
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::{Mutex, mpsc};
 use std::time::{Duration, Instant};
 use std::{fs, io, thread};
@@ -163,11 +164,30 @@ fn servers_refuse_clients_without_a_trusted_certificate() {
     let (secure, made) = (shared_tls().secure_hosts(), certificates());
     let anonymous = Tls::new().ca(made.ca());
     let stranger = anonymous.clone().cert(made.stranger()).key(made.stranger_key());
-    for tls in [anonymous, stranger] {
+    for (tls, advice) in
+        [(anonymous, "set tls.cert"), (stranger, "does not accept the certificate in tls.cert")]
+    {
         let message = connect_error(builder(&secure).tls(tls));
         assert!(message.contains("failed the TLS handshake: it refused with"), "{message}");
-        assert!(message.contains("tls.cert"), "{message}");
+        assert!(message.contains(advice), "{message}");
     }
+}
+
+#[test]
+fn an_expired_client_certificate_is_named_as_such() {
+    let (folder, made) = (Folder::new(), certificates());
+    // Only `openssl ca` can issue a certificate for the past.
+    let settings = "database=index\nrand_serial=yes\nnew_certs_dir=.\ndefault_md=sha256\npolicy=any";
+    folder.file("ca.cnf", format!("[own]\n{settings}\n[any]\ncommonName=supplied\n"));
+    folder.file("index", "");
+    let script = r#"openssl req -config /dev/null -new -key "$0/client.key" -subj /CN=client -out request &&
+        openssl ca -batch -notext -config ca.cnf -name own -cert "$0/ca.pem" -keyfile "$0/ca.key" -in request \
+            -startdate 20200101000000Z -enddate 20210101000000Z"#;
+    let mut issue = Command::new("sh");
+    issue.args(["-c", script]).arg(made.ca().parent().unwrap()).current_dir(&folder.0);
+    let tls = accepted(made).cert(folder.file("expired.pem", issue.output().unwrap().stdout));
+    let message = connect_error(builder(&shared_tls().secure_hosts()).tls(tls));
+    assert!(message.contains("expired.pem\" expired at 2021-01-01T00:00:00Z; renew it"), "{message}");
 }
 
 #[test]

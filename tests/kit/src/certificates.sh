@@ -13,7 +13,7 @@ generate() {
 
 generate ca -addext basicConstraints=critical,CA:TRUE
 generate stranger -addext basicConstraints=critical,CA:TRUE
-generate server -CA ca.pem -CAkey ca.key -addext subjectAltName=DNS:localhost
+generate server -CA ca.pem -CAkey ca.key -addext subjectAltName=DNS:localhost,DNS:zk_1
 generate client -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE
 # ZooKeeper 3.9 opens its store for each connection. With the default iterations, a few refused clients would keep it from answering.
 openssl pkcs12 -export -in server.pem -inkey server.key -certfile ca.pem -noiter -nomaciter -passout pass:changeit -out server.p12

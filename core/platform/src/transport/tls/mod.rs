@@ -1,13 +1,14 @@
 //! Replaces the crate `futures-rustls` under `zookeeper-client`: it has the two types that `zookeeper-client` uses,
 //! [`TlsConnector`] and [`TlsStream`](client::TlsStream).
 //!
-//! It differs from the original in three ways:
+//! It differs from the original in four ways:
 //!
 //! 1. Every answer of a server is checked after it was decrypted, as `tcp.rs` does for plain connections. A damaged or
 //!    malicious answer fails the read.
 //! 2. A flush that is pending, because `tcp.rs` lets other tasks send first, is finished. The original takes it for done
 //!    during a handshake.
 //! 3. The core can put its own configuration of rustls in place of that of `zookeeper-client`, which has no option for it.
+//! 4. A name that Java refuses as SNI is not sent.
 
 mod stream;
 
@@ -56,13 +57,27 @@ impl TlsConnector {
         step()
     }
 
+    /// Returns the state of a new connection to the server `name`.
+    ///
+    /// A name with an underscore is verified but not sent as SNI, because Java would end the handshake (`SNIHostName`). Java's own
+    /// clients omit it too.
+    ///
+    /// # Errors
+    /// If rustls refuses the configuration.
+    pub fn begin(mut config: Arc<ClientConfig>, name: ServerName<'static>) -> Result<ClientConnection> {
+        if name.to_str().contains('_') {
+            Arc::make_mut(&mut config).enable_sni = false;
+        }
+        ClientConnection::new(config, name).map_err(Error::other)
+    }
+
     /// Encrypts `io`. Returns when the handshake is complete and the certificate of the server, which must be for `name`, is
     /// verified.
     pub async fn connect<IO>(&self, name: ServerName<'static>, io: IO) -> Result<client::TlsStream<IO>>
     where
         IO: AsyncRead + AsyncWrite + Unpin,
     {
-        let tls = ClientConnection::new(self.0.clone(), name).map_err(Error::other)?;
+        let tls = TlsConnector::begin(self.0.clone(), name)?;
         let mut stream = client::TlsStream::new(io, tls);
         poll_fn(|cx| stream.poll_handshake(cx)).await?;
         Ok(stream)

@@ -1,7 +1,9 @@
 //! A minimal DER reader for the few fields of certificates and keys that rustls does not expose.
 
-use pkcs8::der::asn1::AnyRef;
-use pkcs8::der::{Decode, Reader, SliceReader};
+use std::ops::RangeInclusive;
+
+use pkcs8::der::asn1::{AnyRef, GeneralizedTime, UtcTime};
+use pkcs8::der::{DateTime, Decode, Reader, SliceReader};
 
 pub(super) const INTEGER: u8 = 0x02;
 pub(super) const OCTET_STRING: u8 = 0x04;
@@ -42,6 +44,19 @@ pub(super) fn allows_server_auth(certificate: &[u8]) -> Option<bool> {
         }
     }
     Some(true)
+}
+
+/// Returns the period in which a certificate is valid.
+pub(super) fn validity(certificate: &[u8]) -> Option<RangeInclusive<DateTime>> {
+    let fields = members(members(certificate)?.first()?)?;
+    // It follows the signature's algorithm and the issuer.
+    let period = fields.into_iter().filter(|field| field.first() == Some(&SEQUENCE)).nth(2)?;
+    let time = |element: &[u8]| match UtcTime::from_der(element) {
+        Ok(time) => Some(time.to_date_time()),
+        Err(_) => Some(GeneralizedTime::from_der(element).ok()?.to_date_time()),
+    };
+    let [start, end] = members(period)?[..] else { return None };
+    Some(time(start)?..=time(end)?)
 }
 
 /// Parses OpenSSL's `TRUSTED CERTIFICATE` format, which is a certificate followed by trust settings (`X509_CERT_AUX` in
