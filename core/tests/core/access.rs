@@ -57,7 +57,10 @@ fn refused_permissions_are_reported() {
     let error = access.list.unwrap_err();
     assert_eq!(
         (error.code(), error.message()),
-        (ErrorCode::NotAuthorized, "listing /hidden: the ACL does not allow it; check auth")
+        (
+            ErrorCode::NotAuthorized,
+            "listing /hidden: the ACL does not allow it; check auth, and who owns the node or its parent"
+        )
     );
     let own = reader.access("/hidden").wait().unwrap();
     own.list.and(own.create).and(own.delete).unwrap();
@@ -104,4 +107,16 @@ fn nodes_that_may_be_created_but_not_deleted_are_reported() {
     let line = std::iter::repeat_with(warned).flatten().next().unwrap();
     assert!(line.contains("must allow both CREATE and DELETE"), "{line}");
     zkcoord::log::unset();
+}
+
+#[test]
+fn a_parent_that_another_user_has_made_private_is_named() {
+    let sandbox = Sandbox::new();
+    let hosts = format!("{}{}", shared().hosts(), sandbox.root);
+    let [billing, shipping] = ["billing:secret", "shipping:secret"]
+        .map(|user| Client::builder(&hosts).auth("digest", user).acl(Acl::Creator).connect().wait().unwrap());
+    let _held = billing.mutex("/locks/billing/report").acquire().wait().unwrap();
+    let error = shipping.mutex("/locks/shipping/report").acquire().wait().unwrap_err();
+    assert_eq!(error.code(), ErrorCode::NotAuthorized);
+    assert!(error.message().contains("the ACL of its parent /locks does not allow it"), "{error}");
 }

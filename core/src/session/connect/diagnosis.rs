@@ -35,6 +35,8 @@ const TLS_ALERT: u8 = 21;
 const CLOSED_HINT: &str =
     "check whether this client's address has reached the server's limit of connections (maxClientCnxns)";
 
+const WRONG_PORT_HINT: &str = "check that the port is its clientPort, usually 2181";
+
 const SLOW_SERVER_HINT: &str = "answers, but opened no session in time; check its load and its disk, or at startup try a longer connect_timeout";
 
 /// The name of ClickHouse Keeper in a finding, with the reason for refusing it.
@@ -172,7 +174,19 @@ fn explain_status(status: &str) -> String {
         return "is read-only, because it has lost its quorum; check the other servers of its ensemble"
             .into();
     }
+    if !is_from_zookeeper(status) {
+        let line = status.lines().next().unwrap_or_default().escape_default().to_string();
+        return format!(
+            "does not speak ZooKeeper's protocol, and answered \"{line:.60}\"; {WRONG_PORT_HINT}"
+        );
+    }
     SLOW_SERVER_HINT.into()
+}
+
+/// Returns whether ZooKeeper can have sent this response to `srvr`, which may be incomplete.
+fn is_from_zookeeper(status: &str) -> bool {
+    let beginnings = ["Zookeeper version", "This ZooKeeper instance", "srvr is not executed"];
+    beginnings.into_iter().any(|beginning| status.starts_with(beginning) || beginning.starts_with(status))
 }
 
 /// Returns a finding if the response to `srvr` is that of ClickHouse Keeper, or of a ZooKeeper that is too old.
@@ -227,5 +241,8 @@ mod tests {
         assert!(explained("3.8.0-1", "read-only").contains("is read-only"));
         assert!(explain_status("This ZooKeeper instance is not currently serving").contains("quorum"));
         assert!(explain_status("srvr is not executed").contains("connect_timeout"));
+        assert!(explain_status("Zookeeper ver").contains("connect_timeout"));
+        let web = explain_status("HTTP/1.1 400 Bad Request\r\nContent-Length: 0\r\n");
+        assert!(web.ends_with(&format!("answered \"HTTP/1.1 400 Bad Request\"; {WRONG_PORT_HINT}")), "{web}");
     }
 }

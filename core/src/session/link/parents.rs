@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::Link;
-use crate::error::Error;
+use crate::error::{Error, ErrorCode};
 use crate::path::ZnodePath;
 use crate::session::protocol::{Fault, NodeMode, Refusal, Write};
 use crate::session::wire::{self, Client, ErrorKind};
@@ -69,6 +69,14 @@ async fn create_path_chain(link: &Link, chain: &[&str], mode: NodeMode) -> Resul
             Ok(_) | Err(Fault::Refused(Refusal::NodeExists)) => depth += 1,
             Err(Fault::Refused(Refusal::NoNode)) if depth > 0 => depth -= 1,
             Err(Fault::Refused(Refusal::NoNode)) => make_chroot(link).await?,
+            Err(Fault::Refused(Refusal::NotAuthorized)) if depth > 0 => {
+                let message = format!(
+                    "creating {path}: the ACL of its parent {} does not allow it; if several users share that parent, \
+                     create it beforehand with an ACL for all of them, and otherwise check auth",
+                    chain[depth - 1]
+                );
+                return Err(ParentsError::Refused(Error::new(ErrorCode::NotAuthorized, message)));
+            }
             Err(fault) => return Err(ParentsError::new(fault, &format!("creating {path}"))),
         }
     }

@@ -66,7 +66,8 @@ impl Refusal {
     pub(crate) fn into_error(self, action: &str) -> Error {
         let (code, reason) = match self {
             Refusal::NotAuthorized => {
-                (ErrorCode::NotAuthorized, "the ACL does not allow it; check auth".to_owned())
+                let reason = "the ACL does not allow it; check auth, and who owns the node or its parent";
+                (ErrorCode::NotAuthorized, reason.to_owned())
             }
             Refusal::Quota => (ErrorCode::Quota, "the quota does not allow it".to_owned()),
             Refusal::NoNode => (ErrorCode::Internal, "the node, or the one above it, is missing".to_owned()),
