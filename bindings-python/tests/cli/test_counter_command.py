@@ -68,3 +68,13 @@ def test_the_permits_of_a_semaphore_in_use_can_be_changed(sandbox: Sandbox, clie
         assert call(sandbox, "counter", "--format", "i32", "/gpus", "set", "3") == (0, "3\n", "")
         assert call(sandbox, "counter", "--format", "i32", "/gpus", "delete").code == 65
         client.semaphore("/gpus", permits=3).acquire(timeout=0).release()
+
+
+def test_a_delete_where_there_is_no_counter_changes_nothing(sandbox: Sandbox, client: Client) -> None:
+    client.counter("/users/1").add(1)
+    client.value("/empty").set(b"")
+    for path in ("/users", "/empty"):
+        before = sandbox.observer.data(sandbox.root + path)
+        ran = call(sandbox, "counter", path, "delete")
+        assert (ran.code, "there is no counter" in ran.err) == (0, True)
+        assert sandbox.observer.data(sandbox.root + path) == before

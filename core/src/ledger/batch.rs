@@ -100,6 +100,11 @@ impl<M: Model> Batch<M> {
         self.requests.len()
     }
 
+    /// Returns whether all requests are [resets](Model::is_reset).
+    pub(super) fn only_resets(&self) -> bool {
+        self.requests.iter().all(|request| M::is_reset(&request.change))
+    }
+
     /// Marks the requests as in flight, and removes those whose callers no longer wait.
     pub(super) fn mark_in_flight(&mut self) {
         self.requests.retain(Request::mark_in_flight);

@@ -116,6 +116,11 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
         false
     }
 
+    /// Returns whether `change` does nothing to a missing node, whatever the time is.
+    fn is_reset(_: &Self::Change) -> bool {
+        false
+    }
+
     /// Returns when the state becomes equivalent to that of a missing node, in microseconds since 1970 by the leader's clock.
     /// `None` if it never does.
     fn expiry(&self, _: &Self::State) -> Option<i64> {

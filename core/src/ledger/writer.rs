@@ -148,8 +148,10 @@ impl<M: Model> Ledger<M> {
                 memory.node = Some(node);
                 continue;
             }
+            // Don't fetch the time to reset a missing or empty node, because that would create the node or give it a child.
+            let is_moot = (node.version().is_none() || node.may_be_container()) && batch.only_resets();
             let now = match context.server_time(&session) {
-                None if M::TIMED => {
+                None if M::TIMED && !is_moot => {
                     self.fetch_leader_time(context, &session, node, memory).await?;
                     continue;
                 }

@@ -39,6 +39,7 @@ mod lease;
 mod linger;
 mod load;
 mod metrics;
+mod missing_objects;
 mod multi_mutex;
 mod mutex;
 mod new_paths;

@@ -86,9 +86,11 @@ def run(given: argparse.Namespace, out: Console) -> int:
         elif given.action == "add":
             show(counter.add(1 if number is None else number, timeout=given.timeout))
         elif given.action == "delete":
-            counter.delete(timeout=given.timeout)
-            if kind is None:
+            # An empty node may be a value, so leave it. The read fails if the node is unreadable.
+            if kind is None and counter.get(timeout=given.timeout) == 0:
                 out.warning(f"there is no counter at {given.path}")
+            else:
+                counter.delete(timeout=given.timeout)
             show(0)
         elif given.action == "set" and number is not None:
             counter.set(number, timeout=given.timeout)

@@ -1,7 +1,7 @@
 //! Deletes a counter, wholly or not at all.
 //!
 //! 1. Read the node behind a quorum sync. If it is missing, or is not the node that the first attempt read, the counter was deleted during
-//!    this call, and nothing is left to do.
+//!    this call, and nothing is left to do. Nor is there if the node is only a directory: it has no data, no stripes, and other children.
 //! 2. Pin the node (`ledger/pin.rs`), and list its children. If it cannot have children, rely on its version instead of a pin.
 //! 3. One `multi` deletes the pin, the records, the stripes and the node. This is the moment at which the counter is deleted. If it is
 //!    refused because children have come or gone, or if the reply is lost, go to 1. If it arrives late, it deletes nothing, because
@@ -166,6 +166,9 @@ impl Deletion {
         if let Err(error) = self.encoding.decode(path, &node) {
             return Ok(Attempt::Failed(error));
         }
+        if is_only_directory(link, path, &node).await? {
+            return Ok(Attempt::Deleted);
+        }
         let pin = match NodePin::create(&self.context, link, path).await {
             Ok((_, pinned)) if pinned.czxid != node.czxid => return Ok(Attempt::Deleted),
             Ok((pin, _)) => Some(pin),
@@ -260,4 +263,17 @@ impl Deletion {
     fn error(&self, code: ErrorCode, problem: &str) -> Error {
         Error::new(code, format!("deleting counter {}: {problem}", self.path.as_str()))
     }
+}
+
+/// Returns whether `node`, which was just read, holds no counter and must stay for its children.
+async fn is_only_directory(link: &Link, path: &str, node: &Entry) -> Result<bool, Fault> {
+    if !node.data.is_empty() || node.children.count == 0 {
+        return Ok(false);
+    }
+    let names = link.children(path).await?;
+    if names.iter().all(|name| is_record(name)) || names.iter().any(|name| is_stripe(name)) {
+        return Ok(false);
+    }
+    // Read the node again, because a stripe may have been merged into it before the listing.
+    Ok(link.get(path).await?.data.is_empty())
 }

@@ -198,6 +198,10 @@ impl Model for Window {
         Some(i64::try_from(begin).unwrap_or(i64::MAX))
     }
 
+    fn is_reset(change: &Change) -> bool {
+        matches!(change, Change::Reset)
+    }
+
     fn apply(&self, events: &mut Events, change: &Change, now: LeaderTimeRange) -> Result<(u64, bool)> {
         let (n, max) = match *change {
             Change::Add { n, max } if n > 0 => (n, max),

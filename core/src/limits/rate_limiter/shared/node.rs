@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 
 use super::configuration::{Configuration, Epoch, LIMIT_CHANGE_GRACE};
 use super::limit::{Limit, Parts};
-use super::request::{Request, RequestOutcome, micros};
+use super::request::{Command, Request, RequestOutcome, micros};
 use super::reservations::Reservations;
 use super::window::{FILLS_ANY_WINDOW, Run, Window};
 use crate::error::{Result, shown};
@@ -82,6 +82,10 @@ impl Model for LimiterNode {
             text.push_str(&encode_window(window, &runs_to_store(window, soon)));
         }
         text.into_bytes()
+    }
+
+    fn is_reset(request: &Request) -> bool {
+        matches!(request.command, Command::Reset)
     }
 
     fn expiry(&self, reservations: &Reservations) -> Option<i64> {
