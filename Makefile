@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c headers libzkcoord runtimes python tooz node packages publishing releases plain languages prometheus transactions threads simulation grid
+suites := house rust rustdoc c headers libzkcoord runtimes python tooz node packages publishing releases plain languages prometheus transactions oldest threads simulation grid
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix platforms simulate costs faults fuzz clean
@@ -49,6 +49,7 @@ plain:        ## Test the crate as a user's dependency: by path, from git, vendo
 languages:    ## Let programs of four languages contend, be killed and elect leaders
 prometheus:   ## Test the metrics, the alerts and the dashboard with a real Prometheus
 transactions: ## Run the recipes for web servers through outages and timeouts, with a real PostgreSQL
+oldest:       ## Run the recipes for frameworks with the oldest versions that the manual names
 threads:      ## Run the threads of the core in many orders, under shuttle
 simulation:   ## Run the core under the faults of fixed seeds, on virtual time
 grid:         ## Compare the cost of simulated outages with that of the last release

@@ -65,8 +65,8 @@ full_packages() { suites 2 packages publishing libzkcoord runtimes plain "node c
 
 full_documents() {
     suites 2 lint "python check" rustdoc docs headers house
-    # It runs some of the same tests, in the same folders.
-    suites 1 guide
+    # They run some of the same tests, in the same folders.
+    suites 1 guide oldest
 }
 
 records=

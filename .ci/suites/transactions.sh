@@ -5,7 +5,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 .ci/setup.sh tests check transactions
 build
-export PYTHONPATH=$PWD/tests/kit/python
+export PYTHONPATH=$PWD/tests/kit/python${PYTHONPATH:+:$PYTHONPATH}
 # The blocks that the tests run, for .ci/docs/guide.py.
 export ZKCOORD_TEST_RAN=$logs/served.txt
 rm -f "$ZKCOORD_TEST_RAN"

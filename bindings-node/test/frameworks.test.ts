@@ -136,8 +136,8 @@ scenario('a build neither leads nor serves a job, and needs no servers', async (
 // Routes that both frameworks accept.
 const ROUTES = `console.error = () => {}
 app.get('/own', (_request, response) => void (response.hijack?.().raw ?? response).end('hello'))
-app.get('/denied', () => Promise.reject(Object.assign(new Error(), { statusCode: 403 })))
-app.get('/crash', () => Promise.reject(new Error()))
+app.get('/denied', () => { throw Object.assign(new Error(), { statusCode: 403 }) })
+app.get('/crash', () => { throw new Error() })
 app.get('/strict', (_request, response) => response.status(429).header('RateLimit-Remaining', '0').send())
 `
 

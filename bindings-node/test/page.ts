@@ -3,12 +3,15 @@
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 
 // Inside the package, where Node finds `zkcoord` and the frameworks.
 const folder = new URL('docs/', import.meta.url)
 mkdirSync(folder, { recursive: true })
+// Other versions of the frameworks, from .ci/suites/oldest.sh.
+const frameworks = process.env.ZKCOORD_TEST_FRAMEWORKS
+if (frameworks) symlinkSync(frameworks, new URL('node_modules', folder))
 
 /** Returns the code blocks of a page in a language. */
 export function blocks(page: string, language = 'js'): string[] {

@@ -127,7 +127,8 @@ def test_kubernetes_accepts_the_cron_job(programs: Path, client: Client) -> None
     import yaml
 
     job = yaml.safe_load(recipe("yaml", "CronJob"))
-    kubernetes_validate.validate(job, "1.37", strict=True)
+    for version in ("1.27", "1.37"):
+        kubernetes_validate.validate(job, version, strict=True)
     (container,) = job["spec"]["jobTemplate"]["spec"]["template"]["spec"]["containers"]
     prints(container["command"], "make-report has run\n")
     assert_is_due_tonight(client)

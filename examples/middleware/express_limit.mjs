@@ -25,14 +25,16 @@ function caller(ip = '') {
 
 const app = express()
 app.set('trust proxy', (address, hop) => hop === 0 && PROXIES.includes(address))
-app.use(async (request, response, next) => {
+async function limit(request, response, next) {
   const path = keyPath('/limits/api', `ip-${caller(request.ip)}`)
   const limiter = client.rateLimiter(path, { permits: 10, per: 60_000, onUnreachable: 'allow' })
   const decision = await limiter.check({ timeout: 500 })
   response.set(decision.headers())
   if (decision.allowed) return next()
   response.status(429).send('too many requests\n')
-})
+}
+// Before Express 5, a middleware that rejects would end the process.
+app.use((request, response, next) => void limit(request, response, next).catch(next))
 app.get('/', (_request, response) => response.send('hello\n'))
 
 const server = app.listen(process.env.PORT ?? 3000, () => console.log(`port ${server.address().port}`))

@@ -135,10 +135,11 @@ def write_project(server: Server, code: str, folder: Path) -> None:
     """Writes a recipe into an empty folder, with the user's own code and the packages for Node."""
     shutil.copytree(Path(__file__).with_name("project"), folder, dirs_exist_ok=True)
     packages = ROOT / "bindings-node/node_modules"
+    frameworks = Path(os.environ.get("ZKCOORD_TEST_FRAMEWORKS", packages))
     (folder / "node_modules").mkdir()
     (folder / "node_modules/zkcoord").symlink_to(packages.parent)
     for name in ("@nestjs", "express", "fastify", "pg", "reflect-metadata"):
-        (folder / "node_modules" / name).symlink_to(packages / name)
+        (folder / "node_modules" / name).symlink_to(frameworks / name)
     on_loopback = re.sub(r"listen\(process\.env\.PORT[^,)]*", r"\g<0>, '127.0.0.1'", code)
     (folder / server.file).write_text(server.before + on_loopback + server.after)
     if server is TYPESCRIPT:

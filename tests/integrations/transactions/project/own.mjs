@@ -21,12 +21,15 @@ export const charge = (order) =>
     await db.query('UPDATE accounts SET balance = $1 WHERE id = $2', [BigInt(rows[0].balance) + 1n, order])
   })
 
-export async function depositWithoutLock(request, response) {
+async function deposit(request, response) {
   await transaction((db) =>
     db.query('UPDATE accounts SET balance = balance + 1 WHERE id = $1', [request.params.number]),
   )
   return response.send('deposited\n')
 }
+
+/** Express passes `next`, and Fastify takes the promise. */
+export const depositWithoutLock = (request, response, next) => deposit(request, response).catch(next)
 
 export async function* readRows() {
   yield 'first\n'

@@ -9,6 +9,7 @@ from django.db import models
 from django.http import HttpRequest, JsonResponse
 
 settings.configure(
+    SECRET_KEY="test",
     ALLOWED_HOSTS=["127.0.0.1"],
     DATABASES={
         "default": {"ENGINE": "django.db.backends.postgresql", "NAME": "postgres", "ATOMIC_REQUESTS": True}
