@@ -38,8 +38,8 @@ def acquire_any(mutexes: Sequence[Mutex], timeout: float | timedelta | None = No
         with guard:
             train(gpu)
     """
-    if not mutexes:
-        raise InvalidArgument("mutexes: must not be empty")
+    if not mutexes or not all(isinstance(mutex, Mutex) and not mutex._is_reentrant() for mutex in mutexes):
+        raise InvalidArgument(f"mutexes {mutexes!r}: must be one or more results of client.mutex()")
     limit, started = _arguments.timeout(timeout), time.monotonic()
 
     def time_left() -> float | None:

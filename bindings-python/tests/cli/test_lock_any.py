@@ -4,7 +4,8 @@ import signal
 
 import pytest
 from conftest import TIMEOUT, Proxied, Sandbox
-from zkcoord import Client
+from zkcoord import Client, InvalidArgument
+from zkcoord.pool import acquire_any
 from zkcoord_command import Running, call, run
 
 pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
@@ -76,3 +77,13 @@ def test_bad_arguments_are_refused(sandbox: Sandbox, client: Client) -> None:
         assert call(sandbox, *POOL, "--", "true").code == 65
     for wrong in (["lock", "/a", "/b"], [*POOL, "c"], [*POOL, "--shared"], ["lock", "--any", "/a", "/c//d"]):
         assert call(sandbox, *wrong, "--", "true").code == 64, wrong
+
+
+def test_a_program_can_pool_only_plain_mutexes(client: Client) -> None:
+    for wrong in ([], ["/a"], [client.reentrant_mutex("/a")], [client.rw_lock("/a").write]):
+        with pytest.raises(InvalidArgument, match="must be one or more"):
+            acquire_any(wrong)
+    with client.mutex("/a"):
+        index, guard = acquire_any([client.mutex("/a"), client.mutex("/b")], TIMEOUT)
+        with guard:
+            assert (index, guard.node[:3]) == (1, "/b/")
