@@ -17,18 +17,20 @@ impl Limit {
             || other.windows().iter().all(|other| self.windows().iter().any(|own| keeps(own, other)))
     }
 
-    /// Returns the stricter of two limits. If neither is within the other, returns one that is within both: it has the longer
-    /// window, the smaller burst, and as many permits as possible. For 10 a second and 100 a minute, that is 100 a minute with a
-    /// burst of 10.
+    /// Returns a limit that is within both: it has the longer window, the smaller burst, and as many permits as possible. For 10 a
+    /// second and 100 a minute, that is 100 a minute with a burst of 10.
+    ///
+    /// It has the longer window even if the limit with the shorter one is stricter. Otherwise the node would forget permits that
+    /// still count once the longer window applies alone.
     pub(crate) fn stricter(self, other: Limit) -> Limit {
-        if self.is_within(&other) {
+        let length = self.length().max(other.length());
+        if self.length() == length && self.is_within(&other) {
             return self;
         }
-        if other.is_within(&self) {
+        if other.length() == length && other.is_within(&self) {
             return other;
         }
-        let per =
-            Duration::from_micros(self.length().max(other.length()).unsigned_abs()).min(ranges::PER.max);
+        let per = Duration::from_micros(length.unsigned_abs()).min(ranges::PER.max);
         let within_both = |permits: u64| {
             let (limit, burst) = (Limit::new(permits, per).ok()?, self.burst.min(other.burst));
             let limit = if burst < permits { limit.with_burst(burst).ok()? } else { limit };
@@ -59,9 +61,10 @@ mod tests {
         for (first, second, expected) in [
             ((5, 60, 5), (50, 60, 50), (5, 60, 5)),
             ((5, 60, 5), (10, 1, 10), (5, 60, 5)),
-            ((10, 1, 10), (600, 60, 600), (10, 1, 10)),
+            ((10, 1, 10), (600, 60, 600), (600, 60, 10)),
+            ((5, 1, 5), (400, 60, 400), (300, 60, 5)),
             ((100, 1, 10), (100, 1, 100), (100, 1, 10)),
-            ((10, 1, 10), (10, 1, 100), (10, 1, 10)),
+            ((10, 1, 10), (10, 1, 100), (100, 10, 10)),
             ((10, 1, 10), (100, 60, 100), (100, 60, 10)),
             ((100, 1, 10), (50, 1, 50), (50, 1, 10)),
             ((10, 2, 10), (15, 3, 15), (15, 3, 10)),

@@ -136,6 +136,23 @@ fn two_limits_of_which_neither_is_stricter_are_both_kept_without_further_changes
 }
 
 #[test]
+fn the_permits_of_a_deploy_to_a_longer_period_count_once_the_old_processes_are_gone() {
+    let (mut node, old, new) = (Node::new(), limit(10, 1000, 10), limit(600, 60_000, 600));
+    let take = |node: &mut Node, limit, callers| {
+        let offer = Offer { limit, made: BootInstant::BOOT };
+        let mut asked = Request { offer, ..request(&vec![1; callers], 20_000) };
+        asked.demands.iter_mut().for_each(|demand| demand.wait_limit = WaitLimit::None);
+        node.send(&asked).slots.iter().map(|slot| slot.permits).sum::<u64>()
+    };
+    let mut granted = node.take(new, 1) + take(&mut node, old, 1);
+    for _ in 0..25 {
+        node.now += 2 * SECOND;
+        granted += take(&mut node, new, 700);
+    }
+    assert!((590..=600).contains(&granted), "{granted}");
+}
+
+#[test]
 fn a_limit_that_is_lowered_and_raised_has_exactly_the_permits_left_that_were_not_used() {
     for used in [3, 30, 100] {
         let mut node = Node::new();
