@@ -59,6 +59,9 @@ const CLOCK_SKEW_ALLOWANCE: Duration = Duration::from_secs(1);
 /// drift from the leader's clock and stop while the host is suspended.
 const MAX_SLEEP: Duration = Duration::from_secs(3600);
 
+/// The timeout of the try that ends a standby. It is long, so that only `long_outage` decides when the servers count as unreachable.
+const LAST_TRY_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
+
 /// One call of [`Once::begin`](super::Once::begin).
 pub(super) struct Call {
     pub(super) nodes: Nodes,
@@ -396,7 +399,7 @@ impl Call {
         match self.mutex.acquire().until(self.standby_end.unwrap_or(self.deadline)).await {
             // Try once more, because the time may have run out before the server has answered.
             Err(error) if error.code() == ErrorCode::Timeout && self.stands_by() => {
-                self.mutex.try_acquire().timeout(self.nodes.context.options().connect_timeout).await
+                self.mutex.try_acquire().timeout(LAST_TRY_TIMEOUT).await
             }
             acquired => acquired.map(Some),
         }
