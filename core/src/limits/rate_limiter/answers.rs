@@ -26,7 +26,7 @@ pub(super) fn peek(
     choice: OnUnreachable,
 ) -> Result<Answer<Decision>> {
     context.check_open()?;
-    if let Some(decision) = driver.peek(context, call.permits)? {
+    if let Some(decision) = driver.peek(context, call)? {
         return Ok(answered(Ok(decision)));
     }
     choice.check_reachable(context)?;

@@ -179,9 +179,16 @@ impl Driver {
     }
 
     /// Returns whether `permits` would be granted now, if that is known without a request.
-    pub(crate) fn peek(&self, context: &Context, permits: u64) -> Result<Option<Decision>> {
+    pub(crate) fn peek(
+        &self,
+        context: &Context,
+        Call { permits, limit, role }: Call,
+    ) -> Result<Option<Decision>> {
         let (now, scheduler) = (now(context), self.scheduler.lock());
-        scheduler.check_permits(permits, now.instant)?;
+        // Another client's stricter limit makes no peek invalid that fits the handle's own.
+        if role != Role::Own || permits > limit.burst || scheduler.is_updated() {
+            scheduler.check_permits(permits, now.instant)?;
+        }
         let allowed = scheduler.peek(permits, now, false);
         Ok(allowed.map(|allowed| scheduler.decision(permits, allowed, now)))
     }

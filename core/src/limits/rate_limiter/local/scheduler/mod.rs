@@ -281,8 +281,13 @@ impl Scheduler {
                 if is_too_loose {
                     self.permit_cache.discard_all();
                 }
+                let burst = reservations.limit().map_or(u64::MAX, |limit| limit.burst);
                 self.update_state(reservations, decided, &mut verdicts);
-                self.refuse(|waiter| refused.binary_search(&waiter.ticket).is_ok(), &mut verdicts);
+                // A waiter beyond the burst has either failed just now, or fits an offer that has become looser, and asks again.
+                let is_refused = |waiter: &Waiter| {
+                    waiter.permits <= burst && refused.binary_search(&waiter.ticket).is_ok()
+                };
+                self.refuse(is_refused, &mut verdicts);
                 if let Some(deferred) = deferred {
                     self.defer(deferred, instant, random);
                 }

@@ -85,6 +85,11 @@ impl Scheduler {
         self.offer().map(|offer| offer.limit).filter(|_| !node.is_updated())
     }
 
+    /// Returns whether an update has set the last known limit.
+    pub(in crate::limits::rate_limiter) fn is_updated(&self) -> bool {
+        self.last_known.as_ref().is_some_and(|(node, _)| node.is_updated())
+    }
+
     /// Returns the most permits that one call may take from a node with this state.
     pub(super) fn max_at_once(&self, node: &Reservations) -> u64 {
         self.own_limit(node).unwrap_or(self.limit).burst
