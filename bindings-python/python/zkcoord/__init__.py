@@ -18,6 +18,8 @@ exits.
 
 :mod:`zkcoord.aio` provides the same API for asyncio.
 
+zkcoord cannot be imported in a subinterpreter. For ``mod_wsgi``, set ``WSGIApplicationGroup %{GLOBAL}``.
+
 Results such as those of ``inspect()`` are dataclasses, which ``json.dumps(asdict(result), default=str)`` serializes.
 Any object with ``__index__`` is accepted as an integer, including those of numpy.
 
