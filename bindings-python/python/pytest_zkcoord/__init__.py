@@ -31,7 +31,7 @@ def zookeeper() -> Iterator[ZooKeeper | MemoryServer]:
     """A server for all tests of the session, started when it is first used.
 
     It is a real ZooKeeper if one is installed, and otherwise the in-memory server. To choose for yourself, define a
-    fixture of this name in ``conftest.py``.
+    fixture of this name in ``conftest.py``. It can return any object with a ``hosts`` attribute.
     """
     from zkcoord.testing import MemoryServer, NotInstalled, ZooKeeper
 

@@ -23,6 +23,9 @@ class Group(GroupOperations):
     Members of kazoo's ``Party`` and ``ShallowParty`` have their identifier as name and data. Persistent children are
     not members. With ``acl="creator"``, another user gets :class:`~zkcoord.NotAuthorized` rather than a partial list.
 
+    A ``Party`` does not list zkcoord's members. If they share a path, let kazoo create it first, because the servers
+    delete a path that zkcoord has created when it is empty.
+
     Example::
 
         group = client.group("/workers")
@@ -157,5 +160,6 @@ class GroupWatch(Watch[list[Member]]):
 
     The first item is the current list. Changes that follow each other faster than they are requested are merged, but
     the latest is never missed. It has a watch on the server for the group and for each member, and a change costs at
-    most two requests. Otherwise as :class:`~zkcoord.CounterWatch`.
+    most two requests. It reads every member when it starts or reconnects.
+    Otherwise as :class:`~zkcoord.CounterWatch`.
     """

@@ -22,6 +22,9 @@ class ReentrantMutex(Mutex):
     on that thread would look like recursion, and share the lock. In asyncio, a child task is another owner;
     ``asyncio.gather`` creates such tasks, and so does ``asyncio.wait_for`` before Python 3.12.
 
+    If you hand guards to other threads, use a plain mutex. A reentrant mutex would let the thread that acquired it in
+    again while the other thread is still working.
+
     Example::
 
         lock = client.reentrant_mutex("/locks/report")

@@ -28,6 +28,8 @@ class Shards(ShardsOperations):
     ends. A client never runs the same shard twice at once. A process that keeps crashing stalls only about one worker's
     share.
 
+    Above about 20,000 shards, raise the client's ``max_ephemeral_bytes``, because a lone worker gets them all.
+
     Example::
 
         def work(shard: int, guard: zkcoord.Guard) -> None:

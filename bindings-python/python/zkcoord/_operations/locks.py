@@ -57,7 +57,8 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
                 fence one of them off from the next. With 0 every acquisition queues on the server, in order of arrival.
             linger: For how many seconds a released lock may stay with this client while no other client wants it, up
                 to a day. The next acquisition then takes no request, and its guard has the same token. When another
-                client queues, the lock is released for it. With 0 a release is a release.
+                client queues, the lock is released for it, but that client's first ``try_acquire`` still finds the lock
+                taken. With 0 a release is a release.
             identity: The text in its nodes, such as an address or a reason, which ``inspect()`` shows. ``None``: that
                 of the client. The lock is handed over and lingers only for mutexes with the same identity.
             name: Its label in metrics. Locks with the same name are counted together.
