@@ -129,6 +129,8 @@ class Counter(CounterOperations):
     def delete(self, *, timeout: float | timedelta | None = None) -> None:
         """Deletes the counter: it has its default value again, and its node is removed. The next change creates it.
 
+        If the counter does not exist, nothing is written.
+
         Changes that are made after the deletion are never lost. The node stays, with the default, if it has children
         other than those of the clients that count. If the reply to another client's change is lost at that moment,
         that change raises :class:`~zkcoord.Indeterminate`.

@@ -20,7 +20,8 @@ class JobStatus:
             schedule.
         overdue: ``True`` from when a run fails or is late until a run succeeds. Late means five minutes after
             ``next_due``, or a quarter of the time between two runs if that is less. A job that has never run is
-            overdue, unless it is waiting for its first scheduled time. A paused job is never overdue.
+            overdue, unless it is waiting for its first scheduled time. A paused job is never overdue. A run that
+            hangs makes the job overdue only at the next scheduled time.
         paused: ``True`` if the job is paused.
         triggered: ``True`` from a trigger until its run starts.
         attempts: The number of attempts at the last run. 0 once it has succeeded, and without the option ``attempts``.

@@ -53,7 +53,8 @@ class MissGuard(MissGuardOperations):
                 the exception passes through to this caller alone, the lookup counts neither way, and the next caller
                 may look the key up. After ``load_timeout`` seconds the next caller does so anyway.
             timeout: The seconds to wait for other callers, and again for the report, but there for no longer than one
-                second. ``None``: no limit; 0: try once.
+                second. ``None``: no limit; 0: try once. A caller that arrives during a lookup waits for the next one,
+                so allow for three times the duration of ``fn``.
 
         Returns:
             The result of ``fn``, of this caller or of one that it waited for. ``None`` if the key is absent.

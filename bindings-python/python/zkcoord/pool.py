@@ -4,6 +4,8 @@
    of other callers fail. A try overtakes nobody, because it fails if there is a waiter.
 2. If none is free, queue for all of them. Each queue is in order of arrival, so the pool is too.
 3. Keep the first grant. Leave the other queues, and release any other grant.
+
+If a waiting process is killed, it stays in every queue until its session expires, which can stall the whole pool.
 """
 
 from __future__ import annotations

@@ -65,6 +65,9 @@ class Value(ValueOperations):
     ) -> bool:
         """Sets the bytes if the node is at ``version``. Returns ``True`` if it did.
 
+        If the node is deleted and created again, its version restarts at 0, so this method can mistake the new node for
+        the one that you read.
+
         Args:
             version: The version that :meth:`get` returned. ``None`` or -1: the node must be missing, and is created.
             data: The bytes, as for :meth:`set`.

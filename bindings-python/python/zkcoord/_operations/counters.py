@@ -39,6 +39,9 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter]):
     ) -> _Counter:
         """Returns a counter at ``path``. Makes no request.
 
+        The first time a client adds to a counter in a directory, it needs an extra round trip. So keep counters in one
+        directory: prefer ``/hits/USER`` to ``/users/USER/hits``.
+
         Args:
             path: The node of the counter, below the chroot, like ``"/counters/hits"``; created by the first change.
             format: The format of the bytes in the node. ``"i64"``: 8 bytes, big-endian, as Curator's
@@ -50,8 +53,10 @@ class CounterFactory(Generic[_Counter, _StripedCounter, _WindowCounter]):
             min: The smallest value that a change through this object may result in. ``None``: that of the format.
             max: The largest such value. ``None``: that of the format. A value outside the range may move towards it.
             exactly_once: ``True`` resolves lost replies, for which the client needs a persistent child of the counter's
-                node. ``False`` is for nodes whose ACL forbids children: a change whose reply is lost then raises
-                :class:`~zkcoord.Indeterminate`.
+                node. The client deletes that child once it stops changing the counter.
+                ``False`` is for nodes whose ACL forbids children: a change whose reply is lost then raises
+                :class:`~zkcoord.Indeterminate`. With ``False``, do not delete the counter while it is in use: if it is
+                created again, a write that is still in flight could overwrite the new value.
             name: Its label in metrics.
 
         Raises:

@@ -53,7 +53,8 @@ class OnceFactory(Generic[_Once]):
                 times has come since the last run began. ``serve`` runs it at these times. Any other call up to
                 a minute before one of them first waits for it, if its timeout allows that. An expression that means
                 other days in Quartz or Spring is refused.
-            tz: The IANA name of the schedule's time zone, like ``"Europe/Berlin"``. Default: UTC.
+            tz: The IANA name of the schedule's time zone, like ``"Europe/Berlin"``. Default: UTC. If daylight
+                saving time skips 2:30, a job that is scheduled for 2:30 runs at 3:00.
             max_delay: Skips a scheduled time once it is older than this many seconds, even if the job has never
                 run or its run has failed. Default: no limit.
             attempts: The most runs that start for one scheduled time, period or key, over all hosts; a crash counts
