@@ -1,6 +1,6 @@
 """Replaces the release's workers one by one under a mixed load of every recipe, and then rolls them back.
 
-zkcoord-testkit run -- python upgrade_mixed.py PACKAGES    PACKAGES is the folder with the release's built Python package
+zkcoord-testkit run -- python upgrade_mixed.py PACKAGES    PACKAGES holds the release's built Python package
 """
 
 import json
@@ -10,10 +10,11 @@ import sys
 import tempfile
 import time
 import uuid
-from collections import Counter, namedtuple
+from collections import Counter
 from contextlib import ExitStack
 from itertools import accumulate
 from pathlib import Path
+from typing import NamedTuple
 
 import zkcoord
 
@@ -28,7 +29,13 @@ BY_EACH = {
 }
 BY_ANY = {"leader", "keyed_job", "served_job"}
 
-Work = namedtuple("Work", "recipe key began ended result")
+
+class Work(NamedTuple):
+    recipe: str
+    key: str | int | None
+    began: float
+    ended: float
+    result: int | None
 
 
 class Worker:
@@ -68,7 +75,9 @@ def of(*recipes):
 
 
 def most_at_once(works, weight=lambda _: 1):
-    changes = [change for work in works for change in ((work.began, weight(work)), (work.ended, -weight(work)))]
+    changes = [
+        change for work in works for change in ((work.began, weight(work)), (work.ended, -weight(work)))
+    ]
     return max(accumulate(change for _, change in sorted(changes)))
 
 
@@ -91,7 +100,9 @@ with ExitStack() as stack:
             assert most_at_once(works) == 1, f"{recipes} {key}: two holders"
             tokens = [work.result for work in works]
             # The token of a multi-mutex belongs to only one of its paths.
-            assert recipes == ["multi_mutex"] or tokens == sorted(tokens), f"{recipes} {key}: a token has shrunk"
+            assert recipes == ["multi_mutex"] or tokens == sorted(tokens), (
+                f"{recipes} {key}: a token has shrunk"
+            )
     assert most_at_once(of("read", "write"), lambda work: 100 if work.recipe == "write" else 1) == 100
     assert most_at_once(of("semaphore")) <= 2
     for recipe in ("counter", "window", "value"):

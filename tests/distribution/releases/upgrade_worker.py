@@ -117,7 +117,9 @@ STEPS = [
 ]
 LOOPS = [
     lambda: election.run(lambda guard: work("leader", "/leader", guard), on_error=fail),
-    lambda: shards.run(lambda shard, guard: work("shard", shard, guard), on_error=lambda _, error: fail(error)),
+    lambda: shards.run(
+        lambda shard, guard: work("shard", shard, guard), on_error=lambda _, error: fail(error)
+    ),
     lambda: job.serve(run_served, on_error=fail),
 ]
 

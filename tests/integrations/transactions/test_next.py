@@ -1,4 +1,4 @@
-"""The recipe for Next.js under a real build and server. Only .ci/suites/oldest.sh installs Next.js, because it is large."""
+"""The recipe for Next.js under a real build and server. Only oldest.sh installs Next.js, which is large."""
 
 import os
 import shutil

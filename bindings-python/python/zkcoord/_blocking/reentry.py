@@ -44,7 +44,7 @@ _acquired: ContextVar[tuple[_Grant, ...]] = ContextVar("zkcoord grants", default
 
 
 def admit(guard: Guard, subject: Subject) -> bool:
-    """Records a new guard of a reentrant mutex. If it shares another request's lock, releases it and returns ``False``."""
+    """Records a new guard of a reentrant mutex. If another request holds it, releases it and returns ``False``."""
     grant = current_thread(), id(guard._client), subject[2], guard.token
     holder = _holders.get(grant)
     if holder is None or not holder.is_active():
@@ -58,9 +58,9 @@ def admit(guard: Guard, subject: Subject) -> bool:
 def held_for_another_request(subject: Subject) -> WouldDeadlock:
     """Returns the error for a guard that :func:`admit` has refused."""
     return WouldDeadlock(
-        f"lock {subject[2]}: this thread already holds it for another request or task, and a reentrant mutex belongs to "
-        "its thread; acquire and release it within one plain function, such as the route, or use a plain mutex, or "
-        "zkcoord.aio in an `async def` dependency or task"
+        f"lock {subject[2]}: this thread already holds it for another request or task, and a reentrant mutex "
+        "belongs to its thread; acquire and release it within one plain function, such as the route, or use a plain "
+        "mutex, or zkcoord.aio in an `async def` dependency or task"
     )
 
 

@@ -155,7 +155,7 @@ def _common() -> Parser:
         "--auth",
         metavar="@FILE",
         type=secret.file_argument("ZKCOORD_AUTH"),
-        help="a file with credentials like digest:user:password; default: $ZKCOORD_AUTH, which may also hold them itself",
+        help="a file with credentials like digest:user:password; default: $ZKCOORD_AUTH, which may hold them",
     )
     add(
         "--sasl",
@@ -337,8 +337,8 @@ def connect(
 ) -> Client:
     """Connects according to the options, and within that many seconds if that is less than they allow.
 
-    0 stands for a quarter of the session timeout, as for the answer to ``try_acquire``. A command that ``writes`` with a
-    login must name its ACL.
+    0 stands for a quarter of the session timeout, as for the answer to ``try_acquire``. A command that ``writes``
+    with a login must name its ACL.
     """
     given: float | None = options.connect_timeout
     default: float = options.session_timeout / 4 if within == 0 else CONNECT_TIMEOUT
