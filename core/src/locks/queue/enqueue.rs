@@ -110,7 +110,7 @@ impl LockAttempt {
             link.create_grouped(self.directory.child(&name_prefix), self.identity.clone(), grouping, search);
         // Hold the later calls back only if they must wait for this one anyway. Readers and a semaphore's callers need not.
         if create.expects_new_directory() && self.kind != Kind::Read && self.work.is_none() {
-            place.inspect(|place| place.hold_back_later_calls());
+            place.inspect(|place| place.hold_back_crowd());
         }
         let lists = lists && !create.expects_new_directory();
         let listing = lists.then(|| match &mut self.read_ahead {

@@ -251,7 +251,7 @@ impl LockAttempt {
     /// Enters the line of this client's calls. The attempt keeps its first ticket, so that it has the same place after a lost session.
     fn enter_line(&mut self) -> Option<Place> {
         let ticket = || Ticket::new(&self.context, &self.directory);
-        self.is_ordered.then(|| self.ticket.get_or_insert_with(ticket).enter())
+        self.is_ordered.then(|| self.ticket.get_or_insert_with(ticket).enter(self.kind))
     }
 
     /// Queues and waits for the lock within one session (steps 1 to 6).

@@ -1,7 +1,7 @@
 //! The order of one client's calls for a lock. Every workload that waits for locks makes those calls through [`Caller::acquire`].
 //!
-//! A call is never granted with a larger token than a call for the same path that its client started later. It is excused if it may
-//! have lost its node, because its session has ended or a fault was long enough to end a lease.
+//! A call is never granted with a larger token than a call for the same path that its client started later, unless both are
+//! readers. It is excused if it may have lost its node, because its session has ended or a fault was long enough to end a lease.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -14,6 +14,7 @@ use zkcoord_world as world;
 
 use super::Workload;
 use super::locks::{Locks, Recipe};
+use super::queues::is_reader_name;
 use crate::caller::{Caller, Patience};
 use crate::outages;
 use crate::plan::Plan;
@@ -23,8 +24,8 @@ use crate::random::one_of;
 #[derive(Default)]
 pub struct Grants {
     started: u64,
-    /// The token of each granted call, by its path, its session and its number in the order of the starts.
-    tokens: BTreeMap<(String, SessionId), BTreeMap<u64, u64>>,
+    /// The token of each granted call and whether it reads, by its path, its session and its number in the order of the starts.
+    tokens: BTreeMap<(String, SessionId), BTreeMap<u64, (u64, bool)>>,
 }
 
 impl Caller {
@@ -49,11 +50,14 @@ impl Caller {
         {
             let mut grants = self.grants.lock();
             let tokens = grants.tokens.entry((path.to_owned(), session)).or_default();
+            let reads = is_reader_name(guard.node());
             if first_session == Some(session) && !outages::may_end_lease(&self.plan, self.host, asked) {
-                let overtaking = tokens.range(number..).find(|(_, token)| **token < guard.token());
+                let overtaking = tokens
+                    .range(number..)
+                    .find(|(_, (token, also_reads))| *token < guard.token() && !(reads && *also_reads));
                 check!(OrderOfCalls, overtaking.is_none(), "{what} was call {number}, but {overtaking:?}");
             }
-            tokens.insert(number, guard.token());
+            tokens.insert(number, (guard.token(), reads));
         }
         outcome
     }

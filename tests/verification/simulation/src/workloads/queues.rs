@@ -5,7 +5,11 @@ use zkcoord::Contender;
 use crate::stored::Node;
 
 pub fn is_reader(node: &Node) -> bool {
-    node.path.contains("__READ__") || node.path.contains("__rlock__")
+    is_reader_name(&node.path)
+}
+
+pub fn is_reader_name(path: &str) -> bool {
+    path.contains("__READ__") || path.contains("__rlock__")
 }
 
 fn sequence(path: &str) -> &str {
