@@ -4,7 +4,7 @@
 //! node were new, the next one is created in the same `multi` as its contender. That also proves that the contender is first, so the queue
 //! is not listed. A wrong guess is refused as a whole, and the create is sent again the usual way.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashSet};
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 /// The most levels that are predicted to be missing. `/orders/8231/lock` has two.
@@ -16,16 +16,16 @@ const MIN_SCORE_TO_PREDICT: u8 = 4;
 /// The maximum number of nodes with a score. When it is reached, all scores are dropped and learned again.
 const MAX_TRENDS: usize = 128;
 
-/// The number of slots in `DirectoryPredictor::used`.
-const USED_DIRECTORY_SLOTS: u16 = 1 << 14;
+/// The most directories in `DirectoryPredictor::used`. When it is reached, all are forgotten.
+const MAX_USED: usize = 1 << 14;
 
 /// Predicts which lock directories are missing, from the creates of one link.
 #[derive(Debug, Default)]
 pub(super) struct DirectoryPredictor {
     trends: Trends,
-    /// The directories that this link has used before, which are never predicted to be missing. Each is stored as two 16-bit
-    /// parts of its path's hash, because a collision merely causes a wrong guess.
-    used: HashMap<u16, u16>,
+    /// The directories that this link has used before, which are never predicted to be missing. Each is stored as 32 bits of
+    /// its path's hash, because a collision merely leaves out a guess.
+    used: HashSet<u32>,
 }
 
 impl DirectoryPredictor {
@@ -40,7 +40,10 @@ impl DirectoryPredictor {
     pub(super) fn note(&mut self, directory: &str, missing: usize) {
         if missing > 0 || !self.was_used(directory) {
             self.trends.learn(directory, missing);
-            self.used.extend([slot_and_tag(directory)]);
+            if self.used.len() == MAX_USED {
+                self.used.clear();
+            }
+            self.used.insert(hash(directory));
         }
     }
 
@@ -50,14 +53,12 @@ impl DirectoryPredictor {
     }
 
     fn was_used(&self, directory: &str) -> bool {
-        let (slot, tag) = slot_and_tag(directory);
-        self.used.get(&slot) == Some(&tag)
+        self.used.contains(&hash(directory))
     }
 }
 
-fn slot_and_tag(directory: &str) -> (u16, u16) {
-    let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(directory);
-    (hash as u16 % USED_DIRECTORY_SLOTS, (hash >> 16) as u16)
+fn hash(directory: &str) -> u32 {
+    BuildHasherDefault::<DefaultHasher>::default().hash_one(directory) as u32
 }
 
 /// The nodes below which directories were recently created.
