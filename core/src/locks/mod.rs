@@ -29,6 +29,7 @@ pub(crate) mod reentrant_mutex;
 pub(crate) mod rw_lock;
 mod scope;
 pub(crate) mod semaphore;
+mod standing;
 pub(crate) mod succession;
 pub(crate) mod wait_reason;
 

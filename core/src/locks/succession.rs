@@ -1,4 +1,4 @@
-//! Succession: how a mutex passes from one attempt of a client to the next, without a list and without a watch.
+//! Succession: how a mutex or a write lock passes from one attempt of a client to the next, without a list and without a watch.
 //!
 //! A directory numbers its children in the order of their creation. So if two nodes in it have the numbers N and N + 1, no contender is
 //! between them, and none will ever be.
@@ -9,8 +9,8 @@
 //!    server applies it, the two nodes were side by side in one directory at that moment, and the first of them held the lock. So
 //!    the successor holds it now, and is notified. The check also fails if the successor's node was written to: then another client may
 //!    have asked for the lock.
-//! 3. In all other cases, the successor lists the queue: when the node before it is deleted in another way, and when the transaction
-//!    fails.
+//! 3. In all other cases, the successor lists the queue: when the node before it is deleted in another way or is downgraded, and
+//!    when the transaction fails.
 //! 4. The holder may do the work for which its successors want the lock, in its own transaction ([`OwnPosition::claim`]). That
 //!    also deletes their nodes, and the holder notifies them. Semaphores use this to grant several callers at once.
 //! 5. If the client's next node is not adjacent but [near](MAX_GAP), the creates of further attempts are deferred, as they are
@@ -32,8 +32,10 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
 use crate::context::{Context, PerClient};
+use crate::locks::standing::{OnStanding, Standing};
 use crate::path::ZnodePath;
 use crate::session::{Created, Session};
+use crate::util::time::Instant;
 use crate::util::weak_map::WeakMap;
 
 /// The time for which an attempt waits without a watch on its node, unless it is [far](MAX_AHEAD_TO_WATCH) back. Meanwhile it
@@ -46,6 +48,10 @@ pub(crate) const MAX_AHEAD_TO_WATCH: usize = 100;
 
 /// How often an attempt that is [far](MAX_AHEAD_TO_WATCH) back checks whether it has moved up.
 pub(crate) const POSITION_POLL_INTERVAL: Duration = Duration::from_secs(10);
+
+/// The time for which a listing of a [long](MAX_AHEAD_TO_WATCH) queue serves to estimate the positions of further attempts. If
+/// each of them listed the queue, the bytes would grow with the square of its length.
+const ESTIMATE_FOR: Duration = Duration::from_secs(1);
 
 /// The client's next node is expected to get the lock soon if its sequence number is at most this far behind (step 5). This is
 /// roughly the number of times that a lock changes hands while a create is deferred.
@@ -67,13 +73,14 @@ pub(crate) struct OwnPositions {
     /// The position that was registered last.
     last: Mutex<Weak<OwnPosition>>,
     /// The node with which this client most recently held and released the lock. No contender is left ahead of that node, so the
-    /// contender right behind it is next. A downgrade cannot put another node in its position, because write locks are not
-    /// registered here.
+    /// contender right behind it is next. A downgraded node is never recorded, because a read lock has its position.
     last_released: Mutex<Option<Arc<str>>>,
     /// The sequence number of the node with which this client most recently held the lock.
     held: AtomicI32,
     /// `true` if another attempt of this client got the lock at the last release, or will soon.
     regains_lock_soon: AtomicBool,
+    /// When a listing last showed a single holder, so that all other contenders ahead are waiters.
+    listed: Mutex<Option<Instant>>,
 }
 
 /// The position of one node, from its creation until it is deleted or given up.
@@ -88,6 +95,7 @@ pub(crate) struct OwnPosition {
     next: Mutex<Next>,
     /// `true` once the holder has claimed this attempt's work, and will delete its node (step 4).
     is_claimed: AtomicBool,
+    is_downgraded: AtomicBool,
 }
 
 /// Work that a waiting attempt lets the lock's holder do on its behalf (step 4). The recipe that uses the lock downcasts it.
@@ -111,6 +119,7 @@ pub(crate) struct Waiter {
     pub(crate) node: Created,
     /// The work that the holder may do on this attempt's behalf (step 4), if any.
     pub(crate) work: Option<DelegatedWork>,
+    on_standing: Option<OnStanding>,
     sender: oneshot::Sender<Notice>,
 }
 
@@ -154,6 +163,23 @@ impl OwnPositions {
         self.last.lock().upgrade().is_some_and(|last| last.ahead() > 0)
     }
 
+    /// Returns whether another attempt of this client has a node in the directory, or is creating one.
+    pub(crate) fn is_shared(self: &Arc<OwnPositions>) -> bool {
+        Arc::strong_count(self) > 1
+    }
+
+    /// Notes that a listing has just shown this many holders.
+    pub(crate) fn note_listing(&self, holders: usize) {
+        *self.listed.lock() = (holders == 1).then(Instant::now);
+    }
+
+    /// Returns how many waiters a new attempt would have ahead at most, if the queue is long and was [recently](ESTIMATE_FOR)
+    /// listed.
+    pub(crate) fn estimate_waiters(&self) -> Option<usize> {
+        self.listed.lock().filter(|listed| Instant::now() < *listed + ESTIMATE_FOR)?;
+        Some(self.last.lock().upgrade()?.ahead()).filter(|waiters| *waiters > MAX_AHEAD_TO_WATCH)
+    }
+
     /// Returns whether another attempt of this client has the lock, or will have it soon.
     pub(crate) fn regains_lock_soon(&self) -> bool {
         self.regains_lock_soon.load(Ordering::Relaxed)
@@ -171,6 +197,7 @@ impl OwnPositions {
         number: i32,
         identity: Arc<str>,
         work: Option<DelegatedWork>,
+        on_standing: Option<OnStanding>,
     ) -> (Arc<OwnPosition>, Option<GrantReceiver>) {
         let position = Arc::new(OwnPosition {
             positions: self.clone(),
@@ -179,13 +206,14 @@ impl OwnPositions {
             ahead: AtomicU32::new(1),
             next: Mutex::new(Next::Free),
             is_claimed: AtomicBool::new(false),
+            is_downgraded: AtomicBool::new(false),
         });
         let before = std::mem::replace(&mut *self.last.lock(), Arc::downgrade(&position)).upgrade();
         let before = before.filter(|before| before.number < number);
         let receiver = before.and_then(|before| {
             let distance = (number - before.number) as usize;
             position.note_ahead(before.ahead() + distance);
-            before.set_next(&position, node, work)
+            before.set_next(&position, node, work, on_standing)
         });
         (position, receiver)
     }
@@ -198,6 +226,7 @@ impl OwnPosition {
         position: &Arc<OwnPosition>,
         node: &Created,
         work: Option<DelegatedWork>,
+        on_standing: Option<OnStanding>,
     ) -> Option<GrantReceiver> {
         let mut next = self.next.lock();
         let Next::Free = *next else { return None };
@@ -206,8 +235,13 @@ impl OwnPosition {
             return None;
         }
         let (sender, notice) = oneshot::channel();
-        *next =
-            Next::Successor(Waiter { position: Arc::downgrade(position), node: node.clone(), work, sender });
+        *next = Next::Successor(Waiter {
+            position: Arc::downgrade(position),
+            node: node.clone(),
+            work,
+            on_standing,
+            sender,
+        });
         Some(GrantReceiver { number: position.number, before: Arc::downgrade(self), notice })
     }
 
@@ -249,8 +283,19 @@ impl OwnPosition {
     pub(crate) fn note_ahead(&self, ahead: usize) {
         if ahead == 0 {
             self.positions.held.store(self.number, Ordering::Relaxed);
+            self.tell_successor(0);
         }
         self.ahead.store(ahead.try_into().unwrap_or(u32::MAX), Ordering::Relaxed);
+    }
+
+    /// Tells the successor how many waiters are ahead of it, because it watches none of them.
+    pub(crate) fn tell_successor(&self, waiters: usize) {
+        let on_standing = match &*self.next.lock() {
+            Next::Successor(waiter) => waiter.on_standing.clone(),
+            _ => None,
+        };
+        // Ignore an error. The successor was accepted when it queued, and the queue ahead of it only gets shorter.
+        drop(on_standing.map(|on_standing| on_standing.call(Standing { waiters, follows_own: true })));
     }
 
     /// Returns how many contenders are ahead at most.
@@ -285,11 +330,18 @@ impl OwnPosition {
         drop(self.close());
     }
 
+    /// Makes the successor list the queue, because a read lock is about to share this position and may outlast it (step 3).
+    pub(crate) fn downgrade(&self) {
+        self.is_downgraded.store(true, Ordering::Release);
+        drop(self.close());
+    }
+
     /// Tries to pass the lock from the just released `node` to its successor (steps 2, 3 and 5). Returns `true` if that deleted
     /// `node`. Otherwise the caller must delete it.
     pub(crate) async fn pass_on(&self, session: &Session, node: &Arc<str>) -> bool {
         // Record the release before sending the delete, whose watch event may arrive before its response.
-        *self.positions.last_released.lock() = Some(node.clone());
+        *self.positions.last_released.lock() =
+            (!self.is_downgraded.load(Ordering::Acquire)).then(|| node.clone());
         let mut regains_lock_soon = false;
         // Every arm but the first drops the successor's sender. The successor then lists the queue at once, without waiting for
         // the delete.

@@ -3,7 +3,7 @@
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
+use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, settle, start_waiting};
 use zkcoord::{AcquireOptions, Client, ErrorCode, Guard, Loss, Op, unique_owner};
 
 /// Every lock, with the directory of its queue.
@@ -133,4 +133,31 @@ fn a_lock_is_given_up_after_max_hold_whatever_its_kind() {
     let never = AcquireOptions::new().max_hold(Duration::ZERO);
     let error = client.mutex("/mutex").acquire().options(never).wait().unwrap_err();
     assert_eq!(error.argument().unwrap().name(), "max_hold");
+}
+
+#[test]
+fn a_long_queue_of_one_client_gives_exact_refusals_and_tells_the_next_in_line() {
+    const WAITERS: usize = 150;
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let mutex = client.mutex("/a");
+    let holder = mutex.acquire().wait().unwrap();
+    let mut waiting = start_waiting(&mutex, WAITERS);
+    sandbox.await_children("/a", 1 + WAITERS);
+    settle(&client);
+    let mut reports = Vec::new();
+    for position in [WAITERS + 1, WAITERS + 2] {
+        let (options, positions) = reporting(position - 1);
+        waiting.push(mutex.acquire().options(options));
+        assert!(waiting.last_mut().is_some_and(is_waiting));
+        assert_eq!(positions.recv_timeout(TIMEOUT), Ok(position));
+        reports.push(positions);
+    }
+    let refused = mutex.acquire().options(reporting(WAITERS + 1).0).timeout(TIMEOUT).wait().unwrap_err();
+    assert!(refused.message().contains(&format!("the number of waiters is {}", WAITERS + 2)), "{refused}");
+    drop(holder);
+    waiting.iter_mut().for_each(|call| drop(granted(call)));
+    for positions in reports {
+        assert!(std::iter::from_fn(|| positions.recv_timeout(TIMEOUT).ok()).any(|position| position == 1));
+    }
 }

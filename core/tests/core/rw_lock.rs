@@ -276,3 +276,18 @@ fn a_thread_that_has_only_asked_joins_its_read_lock_and_nothing_else() {
     first.release().wait().unwrap();
     assert!(second.is_held() && is_waiting(&mut writer));
 }
+
+#[test]
+fn the_next_writer_of_the_same_client_waits_for_a_downgraded_lock() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let lock = client.rw_lock("/rw").owned_by(1);
+    let write = lock.write().acquire().wait().unwrap();
+    let mut next = client.rw_lock("/rw").write().acquire();
+    assert!(is_waiting(&mut next));
+    let read = lock.read().acquire().wait().unwrap();
+    write.release().wait().unwrap();
+    assert!(is_waiting(&mut next));
+    read.release().wait().unwrap();
+    drop(next.wait_for(TIMEOUT).unwrap().unwrap());
+}

@@ -212,7 +212,7 @@ fn of_a_crowd_that_tries_as_many_get_in_as_there_are_permits() {
     }
 }
 
-/// One try of a client at a time goes to the gate, and the first that finds all permits held answers for the others.
+/// Only as many tries of a client go to the gate as may succeed, and the first that finds all permits held answers for the others.
 #[test]
 fn the_requests_of_a_crowd_that_tries_do_not_multiply() {
     const CROWD: usize = 100;

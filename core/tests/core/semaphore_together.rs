@@ -3,7 +3,9 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, is_waiting, settle};
+use crate::support::{
+    OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, granted, is_waiting, settle, started, while_paused,
+};
 use zkcoord::{Client, Guard, Op as Pending};
 use zkcoord_testkit::{Direction, Op, eventually};
 
@@ -190,4 +192,39 @@ fn impatient_callers_of_one_client_leave_nothing() {
     drop(semaphore.acquire(5).timeout(TIMEOUT).wait().unwrap());
     sandbox.await_children("/sem/leases", 0);
     sandbox.await_children("/sem/locks", 0);
+}
+
+#[test]
+fn tries_get_free_permits_together() {
+    const TRIES: usize = 100;
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let semaphore = client.semaphore("/sem", 2 * TRIES);
+    let tries =
+        while_paused(&client, || started((0..TRIES).map(|_| semaphore.try_acquire(1).timeout(TIMEOUT))));
+    assert!(all_at_once(tries).iter().all(Option::is_some));
+    let counts = proxy.frames().into_iter().filter(|frame| frame.direction == Direction::ToServer);
+    let counts =
+        counts.filter(|frame| frame.path.as_ref().is_some_and(|path| path.ends_with("/leases"))).count();
+    assert!(counts < TRIES / 4, "the permits were counted {counts} times");
+}
+
+#[test]
+fn calls_behind_another_client_queue_together_unless_permits_are_short() {
+    let sandbox = Sandbox::new();
+    let (client, other) = (sandbox.client(), sandbox.client());
+    for (path, held, queued) in [("/free", 1, 1), ("/short", 9, 4)] {
+        let permits = other.semaphore(path, 9).acquire(held).wait().unwrap();
+        let gate_path = format!("{path}/locks");
+        let gate = other.mutex(&gate_path).acquire().wait().unwrap();
+        let semaphore = client.semaphore(path, 9);
+        let mut calls = [(); 4].map(|()| semaphore.acquire(1));
+        assert!(calls.iter_mut().all(is_waiting));
+        sandbox.await_children(&gate_path, 1 + queued);
+        let late = semaphore.acquire(1).timeout(Duration::from_millis(500)).wait().unwrap_err();
+        assert!(!late.is_unreachable(), "{late}");
+        drop((permits, gate));
+        assert!(calls.each_mut().map(granted).is_sorted_by(|a, b| a.token() < b.token()));
+    }
 }

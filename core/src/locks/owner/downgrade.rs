@@ -46,6 +46,7 @@ impl Downgrade {
             Write::Check { path: write.node() },
             Write::Create { path: &node, data: identity.as_bytes(), mode: NodeMode::Ephemeral },
         ];
+        write.position().inspect(|position| position.downgrade());
         let mut link = session.link().await.ok();
         while let Some(current) = link {
             // Check the write lock again, because it may have ended during the wait for a link while its node still exists.

@@ -12,7 +12,9 @@ use super::own_node::{NodeState, OwnNode};
 use super::position::is_sequence_exhausted;
 use super::{Interruption, LockAttempt, State, View};
 use crate::locks::acquire::Attempt;
+use crate::locks::standing::Standing;
 use crate::locks::succession::{GrantReceiver, OwnPositions, Successions};
+use crate::op::AcquireCall;
 use crate::path::name_of;
 use crate::session::parents::{ParentsError, make_directory};
 use crate::session::{BatchedLink, Created, Fault, Grouping, Link, Listing, Refusal, Session};
@@ -28,7 +30,7 @@ impl LockAttempt {
         let positions = self.own_positions(session);
         let (own, view) = loop {
             let link = link_in_turn(session, place.as_ref()).await?;
-            let created = self.create(session, &link, positions.as_deref(), place.as_ref()).await?;
+            let created = self.create(session, &link, positions.as_ref(), place.as_ref()).await?;
             let is_in_order = match &place {
                 Some(place) => place.is_in_order(created.as_ref().map(|(own, _)| own.czxid)).await,
                 None => true,
@@ -41,17 +43,37 @@ impl LockAttempt {
         let receiver = positions.and_then(|positions| self.register(&positions, &own));
         let state = match (view, receiver) {
             (Some(view), receiver) => State::Listed(view, receiver),
-            (None, Some(receiver)) => State::BehindOwn(receiver),
+            (None, Some(receiver)) => self.follow_unlisted(receiver)?,
             (None, None) => State::Listing,
         };
         Ok((own, state))
     }
 
+    /// Returns the state of an attempt that is right behind a node of its client, and has not listed the queue.
+    fn follow_unlisted(&self, receiver: GrantReceiver) -> Result<State, Interruption> {
+        let waiters = receiver.max_ahead() - 1;
+        // Refuse a call only for the exact number.
+        if self.options.as_ref().is_some_and(|options| !options.accepts(waiters)) {
+            return Ok(State::Listing);
+        }
+        if let Some(on_standing) = &self.on_standing {
+            on_standing.call(Standing { waiters, follows_own: true })?;
+        }
+        Ok(State::BehindOwn(receiver))
+    }
+
+    /// Returns whether the attempt can do without a listing for now: it must wait anyway, and an estimate of its position will do.
+    fn skips_listing(&self, positions: &OwnPositions) -> bool {
+        let is_enough = |options: &Arc<AcquireCall>| {
+            positions.estimate_waiters().is_some_and(|waiters| options.accepts(waiters))
+        };
+        positions.has_waiter() && self.options.as_ref().is_none_or(is_enough)
+    }
+
     /// Returns the registry of this client's nodes in the lock's directory (`locks/succession.rs`). Returns `None` if this
-    /// attempt does not take part in succession, because it is not for a mutex or must learn its position at once.
+    /// attempt does not take part in succession.
     fn own_positions(&self, session: &Session) -> Option<Arc<OwnPositions>> {
-        let is_mutex = !matches!(self.kind, Kind::Read | Kind::Write);
-        let registers = is_mutex && !self.retry.is_never() && self.on_behind.is_none();
+        let registers = self.has_succession && !self.retry.is_never();
         registers.then(|| self.context.shared::<Successions>().positions(session, &self.directory))
     }
 
@@ -63,8 +85,13 @@ impl LockAttempt {
         if is_sequence_exhausted(sequence) {
             return None;
         }
-        let (position, receiver) =
-            positions.register(own, sequence, self.identity.clone(), self.work.clone());
+        let (position, receiver) = positions.register(
+            own,
+            sequence,
+            self.identity.clone(),
+            self.work.clone(),
+            self.on_standing.clone(),
+        );
         if let Some(before) = receiver.as_ref().and_then(GrantReceiver::identity) {
             let shown = identity(before.as_bytes()).unwrap_or_default();
             // Reuse the predecessor's string if it is unchanged, so that thousands of waiters share one allocation.
@@ -84,18 +111,20 @@ impl LockAttempt {
         &mut self,
         session: &Arc<Session>,
         link: &Arc<BatchedLink>,
-        positions: Option<&OwnPositions>,
+        positions: Option<&Arc<OwnPositions>>,
         place: Option<&Place>,
     ) -> Result<Option<(Created, Option<View>)>, Interruption> {
-        let lists = !positions.is_some_and(OwnPositions::has_waiter);
+        let lists = !positions.is_some_and(|positions| self.skips_listing(positions));
         // Defer the create if another attempt of this client will soon hold the lock, so that it can be sent with that attempt's
         // release. Don't defer a semaphore's create, because the holder can grant permits in one transaction only to callers that
         // are already queued.
         let is_deferred =
-            !lists && self.work.is_none() && positions.is_some_and(OwnPositions::regains_lock_soon);
+            !lists && self.work.is_none() && positions.is_some_and(|positions| positions.regains_lock_soon());
         let grouping = match self.kind {
             _ if is_deferred => Grouping::Deferred,
             Kind::Read => Grouping::Shared,
+            // The holder serves a semaphore's callers only as far as their numbers are consecutive.
+            _ if self.work.is_some() && positions.is_some_and(OwnPositions::is_shared) => Grouping::Alone,
             _ => Grouping::Separate,
         };
         // Use a new uuid for each create, because a server may still apply an earlier create that this attempt has given up on

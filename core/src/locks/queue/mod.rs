@@ -4,8 +4,8 @@
 //!    server answers a session's requests in order, so the list contains the new node: a free lock costs one round trip. The uuid
 //!    identifies the attempt even if the replies are lost. If this client has lost the lock before and the lost node is ready to
 //!    be deleted, send that delete first (`session/orphans/lost_nodes.rs`). If another attempt of this client is already waiting,
-//!    skip the listing for now, because this attempt must wait too. The nodes of one client get the order of its calls
-//!    (`call_order.rs`).
+//!    skip the listing for now, because this attempt must wait too. A call that needs its position skips it only in a long
+//!    queue. The nodes of one client get the order of its calls (`call_order.rs`).
 //! 2. If the directory is missing, group commit creates it in one transaction with the node, which is then first without a list. If
 //!    that fails with `NoNode`, create the directory and its parents, then repeat step 1.
 //! 3. If the connection is lost, send a quorum sync over the new one (`Link::quorum_sync`), then look for the uuid. If it is found, go on
@@ -56,6 +56,7 @@ use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::{self, Attempt};
 use crate::locks::guard::Guard;
+use crate::locks::standing::{OnStanding, Standing};
 use crate::locks::succession::{DelegatedWork, GrantReceiver, OwnPosition};
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, Retry};
@@ -87,20 +88,17 @@ pub(crate) struct LockAttempt {
     /// The number of directories that were created in one transaction with the attempt's latest node.
     pub(crate) created_directories: usize,
     pub(crate) read_ahead: Option<Box<ReadAhead>>,
-    /// Whether the attempt keeps its place among this client's calls. A try does not: behind a misplaced node it would fail, although
-    /// the lock may be free.
-    pub(crate) is_ordered: bool,
     ticket: Option<Ticket>,
     retry: Retry,
     own_node: Option<OwnNode>,
-    on_behind: Option<OnBehind>,
+    on_standing: Option<OnStanding>,
+    /// The options of the call, if they depend on its position.
+    options: CallOptions,
+    /// `false` if the attempt takes no part in succession, because each of its standings must come from a listing.
+    has_succession: bool,
     work: Option<DelegatedWork>,
     blocker: Arc<Blocker>,
 }
-
-/// A callback that runs whenever the attempt finds other contenders ahead of it. It receives the number of waiters ahead, not
-/// counting holders. If it returns an error, the attempt fails.
-type OnBehind = Box<dyn Fn(usize) -> Result<()> + Send + Sync>;
 
 /// The reason for leaving one session's queue without the lock.
 enum Interruption {
@@ -191,10 +189,11 @@ impl LockAttempt {
             search: Search::new(1),
             created_directories: 0,
             read_ahead: None,
-            is_ordered: true,
             ticket: None,
             own_node: None,
-            on_behind: None,
+            on_standing: None,
+            options: None,
+            has_succession: kind != Kind::Read,
             work: None,
             blocker: Arc::default(),
         }
@@ -203,16 +202,26 @@ impl LockAttempt {
     /// Sets whether the attempt waits for others. By default it does.
     pub(crate) fn retry(mut self, retry: Retry) -> LockAttempt {
         self.retry = retry;
-        self.is_ordered = !retry.is_never();
         self
     }
 
-    /// Sets the [`OnBehind`] callback, which runs whenever the attempt finds other contenders ahead of it.
+    /// Sets a callback that receives the number of waiters ahead, not counting holders, whenever a listing shows other contenders
+    /// ahead. If it returns an error, the attempt fails.
     pub(crate) fn on_behind(
         mut self,
         on_behind: impl Fn(usize) -> Result<()> + Send + Sync + 'static,
     ) -> LockAttempt {
-        self.on_behind = Some(Box::new(on_behind));
+        self.has_succession = false;
+        self.on_standing(None, move |standing| on_behind(standing.waiters))
+    }
+
+    /// Sets the [`OnStanding`] callback. It applies the call's `options`, which say how exact the standings must be.
+    pub(crate) fn on_standing(
+        mut self,
+        options: CallOptions,
+        callback: impl Fn(Standing) -> Result<()> + Send + Sync + 'static,
+    ) -> LockAttempt {
+        (self.options, self.on_standing) = (options, Some(OnStanding::new(callback)));
         self
     }
 
@@ -227,7 +236,7 @@ impl LockAttempt {
     pub(crate) fn options(self, options: CallOptions) -> LockAttempt {
         let Some(options) = options else { return self };
         let lock = self.subject();
-        self.on_behind(move |waiters| options.queue(waiters, &lock))
+        self.on_standing(Some(options.clone()), move |standing| options.queue(standing.waiters, &lock))
     }
 
     /// Returns the contender that the attempt waits for, to be read while it runs.
@@ -249,9 +258,11 @@ impl LockAttempt {
     }
 
     /// Enters the line of this client's calls. The attempt keeps its first ticket, so that it has the same place after a lost session.
+    /// A try stays out of the line: behind a misplaced node it would fail, although the lock may be free.
     fn enter_line(&mut self) -> Option<Place> {
+        let is_ordered = !self.retry.is_never();
         let ticket = || Ticket::new(&self.context, &self.directory);
-        self.is_ordered.then(|| self.ticket.get_or_insert_with(ticket).enter(self.kind))
+        is_ordered.then(|| self.ticket.get_or_insert_with(ticket).enter(self.kind))
     }
 
     /// Queues and waits for the lock within one session (steps 1 to 6).

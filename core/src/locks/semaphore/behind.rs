@@ -10,13 +10,11 @@
 use std::sync::Arc;
 
 use futures_util::future::join;
-use tokio::sync::Notify;
 
-use super::count::{StoredTotal, children, count_held, subject};
+use super::count::{StoredTotal, children, count_held};
 use crate::context::Context;
-use crate::error::{Error, Result};
-use crate::locks::queue::{Blocker, first_contender};
-use crate::op::AcquireCall;
+use crate::error::Result;
+use crate::locks::queue::first_contender;
 use crate::path::ZnodePath;
 use crate::session::{BatchedLink, Fault, Names, Refusal, WatchEvent};
 
@@ -24,10 +22,11 @@ use crate::session::{BatchedLink, Fault, Names, Refusal, WatchEvent};
 pub(super) struct Contention {
     /// The number of permits that are held.
     pub(super) held: usize,
-    queue: Names,
+    /// The contenders at the gate.
+    pub(super) queue: Names,
 }
 
-/// Observes the gate for a try, or for a call with `max_waiters`, while others are ahead of it.
+/// Observes the gate for a call while others are ahead of it.
 pub(super) struct GateObserver {
     pub(super) context: Arc<Context>,
     pub(super) path: ZnodePath,
@@ -35,54 +34,38 @@ pub(super) struct GateObserver {
     pub(super) gate: ZnodePath,
     pub(super) total: usize,
     pub(super) wanted: usize,
-    /// Notified when others are ahead at the gate.
-    pub(super) others: Arc<Notify>,
 }
 
 impl GateObserver {
-    /// Waits until it is certain that a `try_acquire` cannot get its permits without waiting. Returns the number of held permits.
+    /// Waits until too few permits are free for this call, or the gate's holder is itself waiting for permits. Returns `None` if
+    /// the session has ended, or the nodes cannot be read.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the semaphore has another number of permits.
-    pub(super) async fn until_taken(self) -> Result<usize> {
-        // If the connection is lost, loop and wait again. After reconnecting, the attempt on the gate lists its queue and
-        // notifies `others` again.
+    pub(super) async fn taken(&self) -> Result<Option<Contention>> {
+        let Some(session) = self.context.supervisor().session_now() else { return Ok(None) };
         loop {
-            self.others.notified().await;
-            let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());
-            if let Some(taken) = self.taken(link).await? {
-                return Ok(taken.held);
-            }
-        }
-    }
-
-    /// Waits until it is certain that the call's `max_waiters` is exceeded, and returns the error for that. `blocker` is the
-    /// call's predecessor at the gate.
-    pub(super) async fn until_max_waiters_exceeded(self, options: &AcquireCall, blocker: &Blocker) -> Error {
-        loop {
-            self.others.notified().await;
-            let link = self.context.supervisor().session_now().and_then(|session| session.linked_now());
-            // `None` means that no server answered, so wait again. After reconnecting, the attempt on the gate lists its queue
-            // and notifies `others` again.
-            let waiters = match self.taken(link).await {
-                Ok(Some(taken)) => blocker.ahead_in(&taken.queue),
-                Ok(None) => continue,
-                Err(error) => return error,
+            let Ok(link) = session.caught_up_link().await else { return Ok(None) };
+            let taken = match StoredTotal::read(&link, &self.path).await {
+                Ok(stored) => {
+                    // Check the total first, because with a wrong total the permits may never seem to be taken.
+                    stored.check(&self.path, self.total)?;
+                    self.wait_until_taken(&link).await
+                }
+                Err(fault) => Err(fault),
             };
-            if let Err(error) = options.check(waiters, &subject(&self.path, self.total, self.wanted)) {
-                return error;
+            match taken {
+                Err(Fault::Unknown) => session.wait_reconnect(&link).await,
+                taken => return Ok(taken.ok()),
             }
         }
     }
 
-    /// Waits until too few permits are free for this call, or the gate's holder is itself waiting for permits. Returns `None` if
-    /// no server answers.
-    async fn taken(&self, link: Option<Arc<BatchedLink>>) -> Result<Option<Contention>> {
-        let Some(link) = link else { return Ok(None) };
-        // Check the total first, because with a wrong total the permits may never seem to be taken.
-        let Ok(stored) = StoredTotal::read(&link, &self.path).await else { return Ok(None) };
-        stored.check(&self.path, self.total)?;
-        Ok(self.wait_until_taken(&link).await.ok())
+    /// Like [`taken`](GateObserver::taken), but also returns if the connection is lost.
+    pub(super) async fn until_short(&self) {
+        if let Some(link) = self.context.supervisor().session_now().and_then(|session| session.linked_now()) {
+            drop(self.wait_until_taken(&link).await);
+        }
     }
 
     async fn wait_until_taken(&self, link: &Arc<BatchedLink>) -> Result<Contention, Fault> {

@@ -3,8 +3,8 @@
 
 mod attempt;
 mod behind;
+mod callers;
 mod count;
-mod tries;
 
 use std::sync::Arc;
 

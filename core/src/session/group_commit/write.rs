@@ -31,6 +31,8 @@ pub(crate) enum Grouping {
     Separate,
     /// Like `Separate`, but the create may also be delayed by up to [`MAX_DEFERRAL`](super::MAX_DEFERRAL).
     Deferred,
+    /// The create is a request of its own. It then needs no [`ZxidProbe`], which would use up the next sequence number.
+    Alone,
     /// The create may share a transaction with other `Shared` creates. Their nodes then have the same `czxid`.
     Shared,
 }
@@ -83,19 +85,20 @@ pub(super) fn groups(writes: Vec<GroupedWrite>, mut missing: HashSet<String>) ->
         return vec![WriteGroup::of(writes)];
     }
     let mut directories = HashMap::with_capacity(writes.len());
-    let repeats = writes.iter().map(|member| {
+    let split_off = writes.iter().map(|member| {
         let Some(directory) = member.directory() else { return false };
         let (is_known, are_shared) = directories.entry(directory).or_insert((false, true));
         // Once a create is split off, split off all later ones of its directory too, to keep their order.
         *are_shared &= matches!(member, GroupedWrite::Create { grouping: Grouping::Shared, .. });
-        std::mem::replace(is_known, true) && !*are_shared
+        let is_alone = matches!(member, GroupedWrite::Create { grouping: Grouping::Alone, .. });
+        std::mem::replace(is_known, true) && !*are_shared || is_alone && !missing.contains(directory)
     });
-    let repeats: Vec<bool> = repeats.collect();
+    let split_off: Vec<bool> = split_off.collect();
     let mut groups = Vec::new();
     let members = Vec::with_capacity(writes.len().min(MAX_MEMBERS));
     let (mut group, mut alone, mut bytes) = (WriteGroup::of(members), Vec::new(), 0);
-    for (member, repeats) in writes.into_iter().zip(repeats) {
-        if repeats {
+    for (member, is_split_off) in writes.into_iter().zip(split_off) {
+        if is_split_off {
             alone.push(WriteGroup::of(vec![member]));
             continue;
         }

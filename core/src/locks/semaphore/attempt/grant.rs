@@ -76,6 +76,7 @@ impl PermitAttempt {
             stored.check(&self.path, self.request.total)?;
             return self.take(gate, link, stored, left, held.is_none()).await;
         }
+        let arrived = self.caller.arrived();
         let (stored, listed) =
             join(StoredTotal::read(link, &self.path), link.watch_children(self.leases.as_str())).await;
         let stored = stored?;
@@ -92,6 +93,7 @@ impl PermitAttempt {
             Some(left) => self.take(gate, link, stored, left, false).await,
             None => {
                 self.held_permits = Some(held);
+                self.caller.note_shortage(arrived, held);
                 self.watch_total(link, stored).await?;
                 if held < self.request.total && !self.is_marked && !self.retry.is_never() {
                     self.is_marked = true;
@@ -144,6 +146,8 @@ impl PermitAttempt {
             Transaction::new(&self.context, self.leases.clone(), gate.clone(), &self.request, left);
         // Store the transaction before sending it, so that a dropped attempt can still find and delete its nodes.
         let transaction = self.transaction.insert(transaction);
+        let for_others: usize = transaction.others().map(|(_, request)| request.wanted).sum();
+        self.caller.note_grant(gate.node(), left - for_others);
         let (prefix, total) = (transaction.prefix(), count::encode_total(self.request.total));
         let create = |data| Write::Create { path: &prefix, data, mode: NodeMode::EphemeralSequential };
         let mut writes = vec![Write::Check { path: gate.node() }];

@@ -1,7 +1,7 @@
 //! Acquiring permits. The nodes are those of Curator's `InterProcessSemaphoreV2`:
 //!
-//! 1. Acquire the gate, a mutex at `<path>/locks` (`queue/`). Only its holder counts and acquires permits. The tries of one client
-//!    go there one at a time (`tries.rs`), and wait for callers that are only passing through (`behind.rs`).
+//! 1. Acquire the gate, a mutex at `<path>/locks` (`queue/`). Only its holder counts and acquires permits. The calls of one client
+//!    go there together (`callers.rs`). Tries wait for callers that are only passing through (`behind.rs`).
 //! 2. Delete the permits that this client has lost. List `<path>/leases` and watch it, and read the number of permits
 //!    (`count.rs`). Every child is a permit that is held. No sync is needed: this link's server has shown the gate to be free,
 //!    and earlier callers created their permits before they left the gate. A new link begins with a quorum sync
@@ -24,19 +24,20 @@ mod grant;
 mod transaction;
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
-use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::behind::GateObserver;
+use super::callers::Caller;
 use super::count::{self, LEASES};
-use super::tries::TryTicket;
 use crate::context::Context;
 use crate::error::Result;
 use crate::locks::acquire::{Attempt, Explanation};
 use crate::locks::guard::Guard;
 use crate::locks::queue::node_name::{Kind, Scheme};
-use crate::locks::queue::{LockAttempt, ReadAhead, is_connected};
+use crate::locks::queue::{LockAttempt, ReadAhead, first_contender, is_connected};
+use crate::locks::standing::Standing;
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{AcquireCall, CallOptions, Retry};
 use crate::path::ZnodePath;
@@ -57,10 +58,9 @@ pub(super) struct PermitAttempt {
     options: CallOptions,
     gate_path: ZnodePath,
     gate_attempt: LockAttempt,
-    /// Notified when other callers are ahead at the gate.
+    /// Notified when other callers are ahead at the gate, and the call must not wait if they wait for permits.
     others: Arc<Notify>,
-    /// For a `try_acquire`, its place in the line of this client's tries (`tries.rs`).
-    ticket: Option<Box<TryTicket>>,
+    caller: Arc<Caller>,
     gate: Option<Guard>,
     /// `true` once the attempt has rewritten its gate node, to show that it waits for permits (`behind.rs`).
     is_marked: bool,
@@ -86,13 +86,9 @@ impl Attempt for PermitAttempt {
                 RoundOutcome::Granted(guard) => {
                     self.gate = None;
                     self.total_watch = None;
-                    self.ticket.iter_mut().for_each(|ticket| ticket.end_granted());
                     return Ok(Some(guard));
                 }
-                RoundOutcome::Full(_) if self.retry.is_never() => {
-                    self.report_full(self.held_permits.unwrap_or_default());
-                    return Ok(None);
-                }
+                RoundOutcome::Full(_) if self.retry.is_never() => return Ok(None),
                 RoundOutcome::Full(watch) => {
                     self.was_full = true;
                     self.options.iter().for_each(|options| options.report(1));
@@ -131,6 +127,9 @@ impl Attempt for PermitAttempt {
             Some(held_permits) => {
                 WaitReason::contended(count::describe_held(held_permits, self.request.total))
             }
+            None if self.caller.is_behind() && is_connected(&self.context) => {
+                WaitReason::contended("queued behind an earlier call of this client")
+            }
             None => self.gate_attempt.blocker().queue_reason(&self.context),
         }
     }
@@ -155,7 +154,7 @@ impl Attempt for PermitAttempt {
 
     fn is_behind(&self) -> bool {
         let is_known = self.gate_attempt.blocker().is_known();
-        self.gate.is_none() && (is_known || self.ticket.iter().any(|ticket| ticket.is_behind()))
+        self.gate.is_none() && (is_known || self.caller.is_behind())
     }
 }
 
@@ -170,30 +169,32 @@ impl PermitAttempt {
         options: CallOptions,
     ) -> PermitAttempt {
         let (gate_path, leases, others) = (path.join("locks"), path.join(LEASES), Arc::new(Notify::new()));
-        let request = Arc::new(PermitRequest { total, wanted, identity, granted: Mutex::default() });
+        let (is_claimed, granted) = Default::default();
+        let request = Arc::new(PermitRequest { total, wanted, identity, is_claimed, granted });
+        let caller = Arc::new(Caller::new(&context, &path, total, wanted, retry.is_never()));
         // Queue for the gate even in a `try_acquire`, because the callers ahead may get their permits and release the gate right
         // away (`behind.rs`).
         let mut gate_attempt =
             LockAttempt::new(context.clone(), gate_path.clone(), Some(Scheme::Curator), Kind::Mutex);
         gate_attempt.identity = request.identity.clone();
-        gate_attempt.is_ordered = !retry.is_never();
         gate_attempt.search = Search::new(GATE_LEVELS);
         gate_attempt.read_ahead = Some(Box::new(ReadAhead::new(path.clone(), leases.clone())));
-        let gate_attempt = match retry.is_never() || options.is_some() {
-            true => {
-                let (others, options) = (others.clone(), options.clone());
-                gate_attempt.on_behind(move |waiters| {
-                    // Count the holder of the gate as a waiter, because it waits for permits too.
-                    let ahead = waiters + 1;
-                    options.iter().for_each(|options| options.report(ahead + 1));
-                    if options.as_ref().is_none_or(|options| !options.accepts(ahead)) {
-                        others.notify_one();
-                    }
-                    Ok(())
-                })
+        let on_standing = {
+            let (caller, request, others, options) =
+                (caller.clone(), request.clone(), others.clone(), options.clone());
+            move |Standing { waiters, follows_own }| {
+                caller.set_blocked(!follows_own);
+                request.is_claimed.store(false, Ordering::Relaxed);
+                // Count the holder of the gate as a waiter, because it waits for permits too.
+                let ahead = waiters + 1;
+                options.iter().for_each(|options| options.report(ahead + 1));
+                if retry.is_never() || options.as_ref().is_some_and(|options| !options.accepts(ahead)) {
+                    others.notify_one();
+                }
+                Ok(())
             }
-            false => gate_attempt.delegate(request.clone()),
         };
+        let gate_attempt = gate_attempt.delegate(request.clone()).on_standing(options.clone(), on_standing);
         PermitAttempt {
             context,
             path,
@@ -204,7 +205,7 @@ impl PermitAttempt {
             gate_path,
             gate_attempt,
             others,
-            ticket: None,
+            caller,
             gate: None,
             is_marked: false,
             was_full: false,
@@ -227,42 +228,73 @@ impl PermitAttempt {
         self.held_permits = None;
         self.total_watch = None;
         self.gate = match self.retry {
-            Retry::UntilDone => match self.options.clone() {
-                None => self.gate_attempt.acquire().await?,
-                Some(options) => Box::pin(self.acquire_gate_within_max_waiters(&options)).await?,
-            },
+            Retry::UntilDone => {
+                Box::pin(self.caller.admit(&self.gate_observer(), self.gate_attempt.blocker())).await;
+                match self.options.clone() {
+                    None => self.gate_attempt.acquire().await?,
+                    Some(options) => Box::pin(self.acquire_gate_within_max_waiters(&options)).await?,
+                }
+            }
             Retry::Never => Box::pin(self.try_gate()).await?,
         };
+        self.caller.set_blocked(false);
         // Mark the gate as provisional, so that it is not lost when the lease ends. That is safe because the transaction that
         // creates the permits checks the gate's node at the server (step 3).
         self.gate.iter().for_each(|gate| gate.set_provisional(true));
         Ok(self.gate.is_some())
     }
 
+    /// Acquires the gate, or gives up once it is certain that the try would have to wait for permits.
     async fn try_gate(&mut self) -> Result<Option<Guard>> {
-        let ticket = || Box::new(TryTicket::new(&self.context, &self.path, self.request.total));
-        let ticket = self.ticket.get_or_insert_with(ticket);
-        if let Err(held) = ticket.wait_for_turn(self.request.wanted, self.gate_attempt.blocker()).await {
-            self.held_permits = Some(held);
-            return Ok(None);
-        }
-        let behind = self.gate_observer();
-        let held = tokio::select! {
+        let observer = self.gate_observer();
+        tokio::select! {
             biased;
-            gate = self.gate_attempt.acquire() => return gate,
-            held = behind.until_taken() => held?,
+            held = self.caller.shortage() => {
+                self.held_permits = Some(held);
+                return Ok(None);
+            }
+            () = self.caller.admit(&observer, self.gate_attempt.blocker()) => {}
+        }
+        let refusal = async {
+            loop {
+                self.others.notified().await;
+                // A claimed call waits for its permits, which may be the very ones that were counted as held.
+                if self.caller.observe(&observer).await?.is_some()
+                    && !self.request.is_claimed.load(Ordering::Relaxed)
+                {
+                    return Ok(None);
+                }
+            }
         };
-        self.report_full(held);
-        Ok(None)
+        tokio::select! {
+            biased;
+            gate = self.gate_attempt.acquire() => gate,
+            refusal = refusal => refusal,
+        }
     }
 
     /// Acquires the gate, or fails once more than `max_waiters` callers ahead are known to be waiting for permits.
     async fn acquire_gate_within_max_waiters(&mut self, options: &AcquireCall) -> Result<Option<Guard>> {
-        let (behind, blocker) = (self.gate_observer(), self.gate_attempt.blocker().clone());
+        let (observer, blocker) = (self.gate_observer(), self.gate_attempt.blocker().clone());
+        let refusal = async {
+            loop {
+                self.others.notified().await;
+                if let Some(taken) = observer.taken().await?
+                    && !self.request.is_claimed.load(Ordering::Relaxed)
+                {
+                    let subject = count::subject(&self.path, self.request.total, self.request.wanted);
+                    // The gate's holder is no waiter if it has taken the last permits, and is about to leave.
+                    let is_passing =
+                        first_contender(&taken.queue).is_some_and(|it| self.caller.is_passing(it));
+                    options
+                        .check(blocker.ahead_in(&taken.queue).saturating_sub(is_passing.into()), &subject)?;
+                }
+            }
+        };
         tokio::select! {
             biased;
             gate = self.gate_attempt.acquire() => gate,
-            error = behind.until_max_waiters_exceeded(options, &blocker) => Err(error),
+            refusal = refusal => refusal,
         }
     }
 
@@ -274,13 +306,7 @@ impl PermitAttempt {
             gate: self.gate_path.clone(),
             total: self.request.total,
             wanted: self.request.wanted,
-            others: self.others.clone(),
         }
-    }
-
-    /// Tells this client's other tries that too few permits are free. `held` is the number of held permits.
-    fn report_full(&mut self, held: usize) {
-        self.ticket.iter_mut().for_each(|ticket| ticket.end_full(self.request.wanted, held));
     }
 
     /// Waits until the held permits or their total change, or the gate is lost (step 4).
@@ -312,6 +338,7 @@ impl PermitAttempt {
 
 impl Drop for PermitAttempt {
     fn drop(&mut self) {
+        self.caller.end();
         self.leave_in_background();
     }
 }

@@ -1,6 +1,7 @@
 //! The transaction that creates permits for the gate's holder, and for the same client's attempts that are queued right behind
 //! it.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -20,6 +21,8 @@ pub(super) struct PermitRequest {
     pub(super) wanted: usize,
     /// The identity to store in the permits' nodes.
     pub(super) identity: Arc<str>,
+    /// `true` from when the gate's holder includes the permits in its transaction, until the attempt lists the gate's queue again.
+    pub(super) is_claimed: AtomicBool,
     /// The guard of the permits, set when the gate's holder has created them on this attempt's behalf.
     pub(super) granted: Mutex<Option<Guard>>,
 }
@@ -53,8 +56,11 @@ impl Transaction {
         let mut left = left.min(MAX_PERMITS_PER_ACQUIRE - own.wanted);
         let fits = |work: &DelegatedWork| {
             let request = work.downcast_ref::<PermitRequest>().filter(|request| request.total == own.total);
-            let rest = request.and_then(|request| left.checked_sub(request.wanted));
-            rest.inspect(|rest| left = *rest).is_some()
+            request.filter(|request| request.wanted <= left).is_some_and(|request| {
+                left -= request.wanted;
+                request.is_claimed.store(true, Ordering::Relaxed);
+                true
+            })
         };
         let claimed = gate.position().map(|position| position.claim(fits));
         Transaction {
