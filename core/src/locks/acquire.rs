@@ -157,7 +157,10 @@ async fn run_try_acquire(
             return Ok(Some(guard));
         }
         Ok(Outcome::Taken) => Ok(None),
-        Ok(Outcome::TimedOut) => Err(unanswered()),
+        Ok(Outcome::TimedOut) => Err(match attempt.wait_reason() {
+            reason if reason.is_unreachable() => unanswered(),
+            reason => timed_out(&attempt.subject(), &reason),
+        }),
         Err(error) if error.code() == ErrorCode::WouldDeadlock => Ok(None),
         Err(error) => {
             wait.end(Acquire::of(error.code()));

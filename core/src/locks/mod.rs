@@ -2,7 +2,7 @@
 //!
 //! | file or folder | contents |
 //! | --- | --- |
-//! | `mutex.rs`, `reentrant_mutex.rs`, `rw_lock.rs`, `semaphore/`, `multi_mutex.rs` | the public lock types |
+//! | `mutex.rs`, `reentrant_mutex.rs`, `rw_lock.rs`, `semaphore/`, `multi_mutex/` | the public lock types |
 //! | `owned_attempt.rs` | acquiring a lock for an owner that may already hold it |
 //! | `handoff/` | handing a mutex over within the process |
 //! | `owner/` | the holds of each owner, and what it may acquire beside them |
@@ -10,7 +10,8 @@
 //! | `queue/` | the queue in a lock's directory |
 //! | `acquire.rs` | the part of acquiring that all locks share: the deadline, a single try or a wait, the cleanup |
 //! | `wait_reason.rs` | the cause of a timeout |
-//! | `succession.rs` | passing a mutex from one attempt of a client to the next, through the server |
+//! | `standing.rs` | what a waiting attempt reports of the contenders ahead |
+//! | `succession.rs` | passing a mutex or a write lock from one attempt of a client to the next, through the server |
 //! | `labels.rs` | the identity of a lock |
 //! | `guard/` | the public guard of a held lock |
 //! | `held/` | a held node, and the holds that guards have on it |

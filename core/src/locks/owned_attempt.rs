@@ -28,6 +28,7 @@ use crate::locks::owner::role::{Requester, Role};
 use crate::locks::owner::{self, Entry, Owners, Route};
 use crate::locks::queue::LockAttempt;
 use crate::locks::queue::node_name::Scheme;
+use crate::locks::standing::Standing;
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, Retry};
 use crate::path::ZnodePath;
@@ -80,6 +81,16 @@ impl OwnedLockAttempt {
     /// Sets the options of the call.
     pub(crate) fn options(mut self, options: CallOptions) -> OwnedLockAttempt {
         self.attempt = self.attempt.options(options);
+        self
+    }
+
+    /// Sets the callback of [`LockAttempt::on_standing`].
+    pub(crate) fn on_standing(
+        mut self,
+        options: CallOptions,
+        callback: impl Fn(Standing) -> Result<()> + Send + Sync + 'static,
+    ) -> OwnedLockAttempt {
+        self.attempt = self.attempt.on_standing(options, callback);
         self
     }
 

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT};
-use zkcoord::{ErrorCode, Loss};
+use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
+use zkcoord::{AcquireOptions, ErrorCode, Loss};
+use zkcoord_testkit::Direction;
 
 #[test]
 fn all_locks_are_acquired_and_released() {
@@ -112,4 +113,61 @@ fn tokens_grow_on_every_path() {
     assert!(tokens[1].1 > of_b.token());
     both.release().wait().unwrap();
     assert!(next.wait_for(TIMEOUT).unwrap().unwrap().token() > tokens[0].1);
+}
+
+#[test]
+fn a_try_of_many_free_paths_takes_few_requests() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let locks = sandbox.client_through(&proxy).multi_mutex((0..600).map(|order| format!("/orders/{order}")));
+    for paths in ["new", "known"] {
+        proxy.clear_frames();
+        let guard = locks.try_acquire().timeout(TIMEOUT).wait().unwrap().unwrap();
+        let requests = proxy.frames().iter().filter(|frame| frame.direction == Direction::ToServer).count();
+        assert!(requests < 60, "{paths}: {requests}");
+        assert_eq!(guard.tokens().unwrap().len(), 600);
+        guard.release().wait().unwrap();
+    }
+}
+
+#[test]
+fn a_waiting_call_keeps_the_earlier_paths_and_no_later_one() {
+    let sandbox = Sandbox::new();
+    let other = sandbox.client();
+    let [b, d] = ["/b", "/d"].map(|path| other.mutex(path).acquire().wait().unwrap());
+    let mut behind_d = other.mutex("/d").acquire();
+    assert!(is_waiting(&mut behind_d));
+    // The queue of `/d` is too long now, but not when the call gets there.
+    let locks = sandbox.client().multi_mutex(["/a", "/b", "/c", "/d"]);
+    let mut waiting = locks.acquire().options(AcquireOptions::new().max_waiters(0));
+    assert!(is_waiting(&mut waiting));
+    for (path, nodes) in [("/a", 1), ("/b", 2), ("/c", 0), ("/d", 2)] {
+        sandbox.await_children(path, nodes);
+    }
+    d.release().wait().unwrap();
+    granted(&mut behind_d).release().wait().unwrap();
+    b.release().wait().unwrap();
+    assert_eq!(granted(&mut waiting).tokens().unwrap().len(), 4);
+}
+
+#[test]
+#[ignore = "needs a quiet machine"]
+fn timed_a_timeout_after_some_grants_is_no_outage() {
+    const LIMIT: Duration = Duration::from_secs(1);
+    for is_try in [true, false] {
+        let sandbox = Sandbox::new();
+        let proxy = sandbox.proxy();
+        let client = sandbox.client_through(&proxy);
+        let locks = client.multi_mutex((0..100).map(|order| format!("/orders/{order}")));
+        // After this refusal, the client takes the paths in four rounds.
+        let taken = locks.acquire().wait().unwrap();
+        assert!(locks.try_acquire().wait().unwrap().is_none());
+        taken.release().wait().unwrap();
+        proxy.delay(LIMIT / 5);
+        let error = match is_try {
+            true => locks.try_acquire().timeout(LIMIT).wait().unwrap_err(),
+            false => locks.acquire().timeout(LIMIT).wait().unwrap_err(),
+        };
+        assert!(error.code() == ErrorCode::Timeout && !error.is_unreachable(), "{error}");
+    }
 }

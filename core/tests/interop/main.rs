@@ -11,5 +11,6 @@ mod groups;
 mod inspect;
 mod linger;
 mod locks;
+mod multi_mutex;
 mod semaphore;
 mod sequence;

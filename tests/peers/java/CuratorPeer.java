@@ -8,10 +8,12 @@ import java.nio.file.StandardOpenOption;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
@@ -21,6 +23,7 @@ import org.apache.curator.framework.recipes.atomic.DistributedAtomicLong;
 import org.apache.curator.framework.recipes.atomic.DistributedAtomicNumber;
 import org.apache.curator.framework.recipes.leader.LeaderLatch;
 import org.apache.curator.framework.recipes.locks.InterProcessLock;
+import org.apache.curator.framework.recipes.locks.InterProcessMultiLock;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.recipes.locks.InterProcessReadWriteLock;
 import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreV2;
@@ -152,6 +155,10 @@ public final class CuratorPeer {
                 break;
             case "semaphore":
                 locks.put(kind + " " + path, new Semaphore(client, path, Integer.parseInt(max)));
+                break;
+            case "multi":
+                var mutexes = Stream.of(path.split(",")).map(one -> new Mutex(client, one));
+                put(kind, path, new Multi(mutexes.collect(Collectors.toList())));
                 break;
             case "latch":
                 locks.put(kind + " " + path, new Latch(client, path));
@@ -289,6 +296,20 @@ public final class CuratorPeer {
         @Override
         public String getLockPath() {
             return super.getLockPath();
+        }
+    }
+
+    private static final class Multi extends InterProcessMultiLock implements Located {
+        private final Mutex first;
+
+        Multi(List<Mutex> mutexes) {
+            super(List.<InterProcessLock>copyOf(mutexes));
+            first = mutexes.get(0);
+        }
+
+        @Override
+        public String getLockPath() {
+            return first.getLockPath();
         }
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::sync::oneshot;
+use tokio::task::coop::unconstrained;
 use tokio::time::timeout;
 
 use super::{Guard, GuardState};
@@ -189,7 +190,9 @@ fn delete_and_report(
                 // Avoid `join_all` for the usual single node, which saves four allocations.
                 [only] => delete_node(only, is_unaware).await,
                 all => {
-                    let outcomes = join_all(all.iter().map(|node| delete_node(node, is_unaware))).await;
+                    // Turn off tokio's budget for a task, under which the time would grow with the square of the nodes.
+                    let deletes = all.iter().map(|node| delete_node(node, is_unaware));
+                    let outcomes = unconstrained(join_all(deletes)).await;
                     outcomes.into_iter().try_fold(None, |first, outcome: Result<_>| Ok(first.or(outcome?)))
                 }
             }

@@ -1,11 +1,7 @@
-//! Several mutexes acquired as one: all or none.
-//!
-//! 1. Sort the paths and remove duplicates. All clients acquire them in that order, so there is no circular wait.
-//! 2. Queue for one after another (`queue/`), all under one deadline. The locks acquired so far are provisional: they are not
-//!    lost when the lease ends, because no work depends on them yet. The last lock is granted only under a valid lease, and that
-//!    lease covers the earlier locks too.
-//! 3. If one cannot be acquired, release those acquired before it. If one was lost while waiting for a later one, release all of
-//!    them and go on at step 2.
+//! The public multi-mutex: several mutexes acquired as one, all or none. The steps are in `attempt.rs`.
+
+mod attempt;
+mod round;
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,22 +10,19 @@ use uuid::Uuid;
 
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
-use crate::locks::acquire::{self, Attempt};
+use crate::locks::acquire;
 use crate::locks::guard::Guard;
 use crate::locks::labels::{Labels, keep_error};
-use crate::locks::owned_attempt::OwnedLockAttempt;
-use crate::locks::owner::{
-    self,
-    role::{Requester, Role},
-};
+use crate::locks::owner::role::Requester;
 use crate::locks::queue::node_name::{self, Scheme};
-use crate::locks::wait_reason::WaitReason;
 use crate::metrics::Kind;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
 use crate::session::sequential_bytes;
 use crate::stats::{Call, Meters, WaitStats};
 use crate::util::debug::debug_fields;
+
+use attempt::{MultiLockAttempt, Request};
 
 /// Several mutexes acquired as one. Made by [`Client::multi_mutex`](crate::Client::multi_mutex), without any request.
 ///
@@ -169,7 +162,8 @@ impl MultiMutex {
         Ok(paths.iter().map(ZnodePath::as_str).collect())
     }
 
-    /// Waits until all the locks are acquired. If it fails, it holds none of them.
+    /// Waits until all the locks are acquired. If it fails, it holds none of them. Free locks are acquired together, in a few
+    /// round trips.
     ///
     /// # Errors
     /// As for [`Mutex::acquire`](crate::Mutex::acquire).
@@ -262,108 +256,13 @@ impl MultiMutex {
         paths: &[ZnodePath],
     ) -> impl FnOnce(Retry, CallOptions) -> MultiLockAttempt + use<> {
         let (scheme, requester, identity) = (self.scheme, self.requester, self.labels.identity(context));
-        let (context, paths) = (context.clone(), paths.to_vec());
-        move |retry, options| MultiLockAttempt {
-            context,
-            paths,
-            scheme,
-            identity,
-            requester,
-            retry,
-            options,
-            acquired: Vec::new(),
-            current: None,
-            position: 0,
-        }
+        let request =
+            Request { context: context.clone(), paths: paths.to_vec(), scheme, identity, requester };
+        move |retry, options| MultiLockAttempt::new(request, retry, options)
     }
 
     fn parts(&self) -> Result<(&Arc<Context>, &[ZnodePath])> {
         Ok((self.context.get()?, self.paths.as_deref().map_err(Clone::clone)?))
-    }
-}
-
-/// One attempt to acquire all the locks of a [`MultiMutex`].
-struct MultiLockAttempt {
-    context: Arc<Context>,
-    paths: Vec<ZnodePath>,
-    scheme: Option<Scheme>,
-    identity: Arc<str>,
-    requester: Requester,
-    retry: Retry,
-    options: CallOptions,
-    acquired: Vec<Guard>,
-    current: Option<OwnedLockAttempt>,
-    /// The largest number of contenders that were ahead at any of the locks acquired so far.
-    position: usize,
-}
-
-impl Attempt for MultiLockAttempt {
-    async fn acquire(&mut self) -> Result<Option<Guard>> {
-        if !self.retry.is_never() {
-            self.paths
-                .iter()
-                .try_for_each(|path| owner::give_up_abandoned(&self.context, path, self.requester))?;
-        }
-        // Check all paths before queueing, so that a `WOULD_DEADLOCK` is not delayed by a wait for another lock.
-        self.paths
-            .iter()
-            .try_for_each(|path| owner::check(&self.context, path, Role::Mutex, self.requester))?;
-        while let Some(path) = self.paths.get(self.acquired.len()) {
-            self.acquired.last().inspect(|guard| guard.set_provisional(true));
-            let (context, path) = (self.context.clone(), path.clone());
-            let attempt =
-                OwnedLockAttempt::new(context, path, self.scheme, Role::Mutex, self.requester, self.retry);
-            let attempt = attempt.identity(self.identity.clone()).options(self.options.clone());
-            self.position = self.first_position();
-            let outcome = self.current.insert(attempt).acquire().await;
-            if let Ok(Some(guard)) = outcome {
-                self.acquired.push(guard);
-                if !self.acquired.iter().all(Guard::is_held) {
-                    self.release_all().await;
-                }
-                continue;
-            }
-            // This lock was not acquired, because of an error or because a `try_acquire` found it taken. The caller will call
-            // `leave`, which releases the earlier locks.
-            return outcome;
-        }
-        self.acquired.iter().for_each(|guard| guard.set_provisional(false));
-        Ok(Guard::of_all(std::mem::take(&mut self.acquired)))
-    }
-
-    async fn leave(&mut self) {
-        if let Some(current) = &mut self.current {
-            current.leave().await;
-        }
-        self.release_all().await;
-    }
-
-    fn subject(&self) -> String {
-        format!("locks {}", PathList(&self.paths))
-    }
-
-    fn wait_reason(&self) -> WaitReason {
-        match (&self.current, self.paths.get(self.acquired.len())) {
-            (Some(current), Some(path)) => {
-                current.wait_reason().map_text(|reason| format!("at {}, {reason}", path.as_str()))
-            }
-            _ => WaitReason::contended("not started"),
-        }
-    }
-
-    fn first_position(&self) -> usize {
-        self.position.max(self.current.as_ref().map_or(0, Attempt::first_position))
-    }
-}
-
-impl MultiLockAttempt {
-    /// Releases the locks acquired so far. If it is cancelled, the guards that are dropped release theirs in the background.
-    async fn release_all(&mut self) {
-        for guard in std::mem::take(&mut self.acquired) {
-            if let Err(error) = guard.release().await {
-                tracing::warn!(%error, "a lock was not released");
-            }
-        }
     }
 }
 
