@@ -14,12 +14,28 @@ const CALLS: usize = 50;
 pub fn print() {
     println!(
         "\n## Contention\n\n\
-         {CLIENTS} clients make {CALLS} calls each on one path, without a pause. Times are in round trips of {ROUND_TRIP} ms. Mean of {} seeds.\n\n\
+         {CLIENTS} clients make {CALLS} calls each, without a pause. Times are in round trips of {ROUND_TRIP} ms. Mean of {} seeds.\n\n\
          | call | requests per call | total time per call | slowest call |\n| --- | ---: | ---: | ---: |",
         SEEDS.len()
     );
     print_row("mutex", |client| async move { client.mutex("/lock").acquire().await?.release().await });
+    print_row("semaphore of 2", |client| async move {
+        client.semaphore("/pool", 2).acquire(1).await?.release().await
+    });
+    print_row("multi-mutex, 2 paths of 2", |client| lock_some(client, 2, 2));
+    print_row("multi-mutex, 2 paths of 4", |client| lock_some(client, 2, 4));
+    print_row("multi-mutex, 2 paths of 10", |client| lock_some(client, 2, 10));
+    print_row("multi-mutex, 2 paths of 30", |client| lock_some(client, 2, 30));
+    print_row("multi-mutex, 3 paths of 5", |client| lock_some(client, 3, 5));
+    print_row("multi-mutex, 5 paths of 20", |client| lock_some(client, 5, 20));
+    print_row("multi-mutex, 20 paths of 100", |client| lock_some(client, 20, 100));
     print_row("counter.add", |client| async move { client.counter("/hits").add(1).await.map(drop) });
+}
+
+/// Acquires and releases a multi-mutex of `count` random paths among `all`.
+async fn lock_some(client: Client, count: usize, all: usize) -> Result<()> {
+    let paths = fastrand::choose_multiple(0..all, count).into_iter().map(|number| format!("/locks/{number}"));
+    client.multi_mutex(paths).acquire().await?.release().await
 }
 
 fn print_row<F: Future<Output = Result<()>> + Send + 'static>(name: &str, call: fn(Client) -> F) {
