@@ -16,6 +16,8 @@ import org.apache.curator.RetryPolicy;
 import org.apache.curator.framework.CuratorFramework;
 import org.apache.curator.framework.CuratorFrameworkFactory;
 import org.apache.curator.framework.recipes.atomic.DistributedAtomicLong;
+import org.apache.curator.framework.recipes.locks.InterProcessLock;
+import org.apache.curator.framework.recipes.locks.InterProcessMultiLock;
 import org.apache.curator.framework.recipes.locks.InterProcessMutex;
 import org.apache.curator.framework.recipes.locks.InterProcessReadWriteLock;
 import org.apache.curator.framework.recipes.locks.InterProcessSemaphoreV2;
@@ -137,8 +139,16 @@ public final class CuratorPeer {
                 return () -> operation("add", path + "/" + paths.getAndIncrement() % 64, number).call();
             case "read":
                 return cycle(new InterProcessReadWriteLock(client, path).readLock());
+            case "multi":
+                List<String> children = new ArrayList<>();
+                for (int child = 0; child < 20; child++) {
+                    children.add(path + "/" + child);
+                }
+                return cycle(new InterProcessMultiLock(client, children));
             case "semaphore":
-                InterProcessSemaphoreV2 semaphore = new InterProcessSemaphoreV2(client, path, 4);
+            case "pool":
+                int permits = verb.equals("pool") ? 1000 : 4;
+                InterProcessSemaphoreV2 semaphore = new InterProcessSemaphoreV2(client, path, permits);
                 return () -> {
                     semaphore.returnLease(semaphore.acquire());
                     return true;
@@ -169,7 +179,7 @@ public final class CuratorPeer {
         };
     }
 
-    private static Callable<Boolean> cycle(InterProcessMutex mutex) {
+    private static Callable<Boolean> cycle(InterProcessLock mutex) {
         return () -> {
             mutex.acquire();
             mutex.release();

@@ -59,8 +59,8 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
     if verb == "add":
         counter = client.Counter(path)
         return lambda: counter.__add__(1)
-    if verb == "semaphore":
-        lock = client.Semaphore(path, max_leases=4)
+    if verb in ("semaphore", "pool"):
+        lock = client.Semaphore(path, max_leases=1000 if verb == "pool" else 4)
     elif verb == "read":
         lock = client.ReadLock(path, "kazoo")
     else:

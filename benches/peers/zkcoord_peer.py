@@ -24,9 +24,12 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
         return client.rate_limiter(path, permits=100, per=3600).try_acquire
     if verb == "add":
         return client.counter(path).increment
-    if verb == "semaphore":
-        semaphore = client.semaphore(path, permits=4)
+    if verb in ("semaphore", "pool"):
+        semaphore = client.semaphore(path, permits=1000 if verb == "pool" else 4)
         return lambda: semaphore.acquire().release()
+    if verb == "multi":
+        locks = client.multi_mutex([f"{path}/{child}" for child in range(20)])
+        return lambda: locks.acquire().release()
     if verb == "read":
         reader = client.rw_lock(path).read
         return lambda: reader.acquire().release()

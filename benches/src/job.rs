@@ -13,7 +13,7 @@ use crate::Result;
 #[derive(Clone, Debug)]
 pub(crate) struct Job {
     /// The operation that every member of the crew repeats: `lock` (all use the mutex `PATH`), `locks` (number N uses the mutex
-    /// `PATH/N`), `read`, `semaphore` or `add`.
+    /// `PATH/N`), `read`, `semaphore`, `pool` (a semaphore with free permits), `multi` (a multi-mutex of children of `PATH`) or `add`.
     ///
     /// With `-new`, each operation uses a new child of `PATH`, and with `-known` one of 64. With `local-`, it takes a local lock first.
     /// A verb that begins with `one-` is a single call, timed without its release.

@@ -76,6 +76,7 @@ pub(crate) const PARTS: &[Part] = &[
     speed("0.5ms", "0.5 ms round trip", far(500), FAR),
     speed("2ms", "2 ms round trip", far(2_000), FAR),
     speed("10ms", "10 ms round trip", far(10_000), FAR),
+    speed("wide", "Many permits or paths, 10 ms round trip", far(10_000), &["wide"]),
     speed("three-nodes", "Three servers", Servers { nodes: 3, ..NEAR }, SOME),
     Part { name: "fleet", title: "A web service", measures: Measures::Fleet },
     Part { name: "hot", title: "A hot counter", measures: Measures::Hot },

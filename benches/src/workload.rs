@@ -129,6 +129,7 @@ const fn plain(
 
 const QUEUE: &[Entry] = &[ours("lock-tasks")];
 const MUTEXES: &[Entry] = &[ours("locks-in-turn")];
+const MULTI_MUTEXES: &[Entry] = &[ours("multi"), curator("multi"), python("multi")];
 const CLIENTS: &[Entry] = &[ours("lock-clients")];
 
 /// Tasks that contend for one mutex. With many of them this shows whether the queue's length slows down a hand-over.
@@ -570,6 +571,25 @@ pub(crate) const WORKLOADS: &[Workload] = &[
         processes: 1,
         entries: ONE_ADDER,
     },
+    Workload {
+        name: "wide-semaphore-256",
+        title: "256 threads or tasks, a semaphore with free permits",
+        goals: &[Rate(OURS, 2000.0)],
+        kind: Kind::Lock,
+        crew: 256,
+        processes: 1,
+        entries: &[ours("pool"), curator("pool"), python("pool"), kazoo("pool")],
+    },
+    Workload {
+        name: "wide-multi-1",
+        title: "1 thread, a multi-mutex of 20 free paths",
+        goals: &[Times(OURS, 10.0, "Curator")],
+        kind: Kind::Lock,
+        crew: 1,
+        processes: 1,
+        entries: MULTI_MUTEXES,
+    },
+    plain("wide-multi-4x1", "4 processes, one multi-mutex of 20 paths", Kind::Lock, (4, 1), MULTI_MUTEXES),
     Workload {
         name: "others-1",
         title: "1 thread or task, a free lock",

@@ -14,6 +14,12 @@ use crate::job::{Job, Score};
 /// The permits of the semaphore. All contestants use this number.
 const SEMAPHORE_PERMITS: usize = 4;
 
+/// The permits of the semaphore that has room for everyone.
+const POOL_PERMITS: usize = 1000;
+
+/// The paths of the multi-mutex.
+const MULTI_PATHS: usize = 20;
+
 pub(crate) trait Contestant: Send + 'static {
     fn run(&mut self, job: &Job) -> Result<Score>;
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use futures_util::future::try_join_all;
 use zkcoord::{Client, Counter, Guard, Lookup, Mutex, Op, RateLimiter};
 
-use super::{Contestant, SEMAPHORE_PERMITS, paths};
+use super::{Contestant, MULTI_PATHS, POOL_PERMITS, SEMAPHORE_PERMITS, paths};
 use crate::Result;
 use crate::job::{Job, Score};
 use crate::laps::{self, Laps};
@@ -89,6 +89,14 @@ impl Contestant for Ours {
             "semaphore" => laps::threads(job, |_, laps| {
                 let semaphore = self.client.semaphore(&job.path, SEMAPHORE_PERMITS);
                 acquire_on_a_thread(|| semaphore.acquire(1), laps)
+            }),
+            "pool" => self.tasks(job, |_, laps| {
+                let semaphore = self.client.semaphore(&job.path, POOL_PERMITS);
+                acquire_in_a_task(move || semaphore.acquire(1), laps)
+            }),
+            "multi" => laps::threads(job, |_, laps| {
+                let locks = self.client.multi_mutex((0..MULTI_PATHS).map(|n| format!("{}/{n}", job.path)));
+                acquire_on_a_thread(|| locks.acquire(), laps)
             }),
             "lock-drop" => laps::threads(job, |_, laps| lock_and_drop(&mutex(), laps)),
             "lock-tasks" => self.tasks(job, |_, laps| lock_in_a_task(mutex(), laps)),
@@ -205,9 +213,13 @@ fn lock_and_drop(mutex: &Mutex, mut laps: Laps) -> Result<Laps> {
     Ok(laps)
 }
 
-async fn lock_in_a_task(mutex: Mutex, mut laps: Laps) -> Result<Laps> {
+async fn lock_in_a_task(mutex: Mutex, laps: Laps) -> Result<Laps> {
+    acquire_in_a_task(move || mutex.acquire(), laps).await
+}
+
+async fn acquire_in_a_task(acquire: impl Fn() -> Op<Guard>, mut laps: Laps) -> Result<Laps> {
     while let Some(start) = laps.start() {
-        mutex.acquire().await?.release().await?;
+        acquire().await?.release().await?;
         laps.end(start);
     }
     Ok(laps)
