@@ -61,6 +61,13 @@ def connect(
 ) -> Client:
     """Connects to a ZooKeeper ensemble and opens a session.
 
+    With the default ``session_timeout``, the session survives a slow server whose responses take up to 7 s, or up to
+    4 s with SASL or TLS 1.2. The client cannot hold locks while responses are that slow.
+
+    If all servers lack changes that the client has seen, as after a restore from a backup, the client waits for up to
+    30 session timeouts. It then logs ``the servers went back in time``, gives up its locks and cached state, and opens
+    a new session.
+
     Args:
         hosts: The servers, like ``"zk1:2181,zk2:2181/app"``. The optional path is the chroot, which stands for ``/`` in
             all other calls; it is created if it is missing.

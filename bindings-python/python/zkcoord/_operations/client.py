@@ -67,6 +67,8 @@ class ClientOperations(PublicObject):
     def metrics(self) -> Metrics:
         """Returns what the locks, counters, limits and jobs of this client have done since its start. Makes no request.
 
+        A client tracks up to 100 combinations of an object's kind and ``name``. Further ones get the name ``(other)``.
+
         Raises:
             ForkedError: This process is a child of the one that connected.
 

@@ -48,7 +48,9 @@ class OnceFactory(Generic[_Once]):
             path: The directory of the job, below the chroot, like ``"/jobs/report"``; created if it is missing.
             every: The length of a period in seconds, like ``86400``. The first run sets the job's hour, and each
                 period begins a quarter of its length before that hour. So hosts may start the job up to a quarter of a
-                period early or late, and a late run does not cost the next one.
+                period early or late, and a late run does not cost the next one. If cron or another scheduler starts the
+                job, prefer ``schedule``: with ``every``, a manual run in the afternoon can count as the coming night's
+                run, which is then skipped.
             schedule: A cron expression, like ``"0 2 1 * *"``. The job is due if it has never run, or if one of these
                 times has come since the last run began. ``serve`` runs it at these times. Any other call up to
                 a minute before one of them first waits for it, if its timeout allows that. An expression that means
