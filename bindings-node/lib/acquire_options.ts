@@ -20,7 +20,7 @@ export interface AcquireOptions extends CallOptions {
   /**
    * Called with the position in the queue if the call has to wait, and again when another position is known; `1` is the next in
    * line. It does not poll, so a call that has many before it does not learn of each step. Not called any more when the call has
-   * settled.
+   * settled. With more than 100 waiters ahead, the reported position may be too high.
    */
   onQueued?: ((position: number) => void) | undefined
 }

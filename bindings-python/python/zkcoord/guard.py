@@ -42,7 +42,8 @@ class Guard(GuardOperations):
     :meth:`check`, :attr:`is_held`, :attr:`lease_remaining` and guarded writes count as checks; reading the token or
     logging the guard does not. Loss callbacks, waits for the loss, and functions that zkcoord cancels count as
     listeners. If the program sees any lock lost during an outage, a job that was running then is repeated, because it
-    may have stopped early.
+    may have stopped early. A job also fails with :class:`~zkcoord.LockLost`, and runs again, if it finishes while the
+    servers' confirmation of the session is overdue.
 
     If the session has survived the outage, a lost lock stays until its guard is released. Acquiring it again before
     that has one of these results:

@@ -51,7 +51,7 @@ class Mutex(MutexOperations, Lock):
                 once. 0: wait only as the next in line. ``None``: no limit.
             on_queued: A function that is called with the position in the queue if the call has to wait, and again when
                 another position is known. 1 is the next in line. It runs on a thread of zkcoord, and must not make
-                blocking calls of zkcoord.
+                blocking calls of zkcoord. With more than 100 waiters ahead, the reported position may be too high.
 
         Returns:
             A guard that must be released: use it in a ``with`` statement.

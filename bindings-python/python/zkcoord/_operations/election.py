@@ -84,7 +84,7 @@ class ElectionOperations(Recipe[_zkcoord.Election]):
     def leave(self) -> None:
         """Like :meth:`resign`, but if no :meth:`run` of this object has started yet, the first one ends at once.
 
-        Use it to shut down, since a signal may arrive before :meth:`run` starts.
+        Use it to shut down, since a signal may arrive before :meth:`run` starts. It does not affect other locks.
         """
         self._native.leave()
 
