@@ -26,6 +26,8 @@ export interface MultiMutexOptions {
 /**
  * Several mutexes acquired as one. Made by {@link Client.multiMutex}.
  *
+ * Use it instead of `Promise.all` over several mutexes, which would leave one lock held if acquiring another failed.
+ *
  * Its guard holds all of them and is lost as soon as one of them is lost. Fence each resource with
  * {@link Guard.tokenOf} its own path. On each path it excludes every other lock on that path. All clients acquire the paths in sorted order, so they do not
  * deadlock.

@@ -18,6 +18,10 @@ exits.
 
 :mod:`zkcoord.aio` provides the same API for asyncio.
 
+``with mutex:`` is short for ``with mutex.acquire():``. A reentrant mutex belongs to the thread that acquired it. In a
+thread pool, release the mutex before your function returns. Otherwise the next function that runs on that thread
+could reenter the lock.
+
 zkcoord cannot be imported in a subinterpreter. For ``mod_wsgi``, set ``WSGIApplicationGroup %{GLOBAL}``.
 
 Results such as those of ``inspect()`` are dataclasses, which ``json.dumps(asdict(result), default=str)`` serializes.

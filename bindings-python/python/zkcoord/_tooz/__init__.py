@@ -1,5 +1,7 @@
 """The driver for OpenStack's tooz, which finds it by the entry point ``zkcoord`` of the group ``tooz.backends``.
 
+It supports locks, groups and leaders. ``lock.token`` is a lock's fencing token.
+
 It uses only the public API of zkcoord. Its nodes are those of tooz's own driver, so both work side by side:
 
 - ``/tooz/GROUP``: a persistent node for each group;
