@@ -24,7 +24,8 @@ pub(crate) fn main(arguments: &[String]) -> Outcome {
         match line.split(' ').collect::<Vec<_>>()[..] {
             ["session"] => println!("ok {}", client.session_id()?),
             ["contend", "linger", path, rounds, folder] => {
-                let mutex = client.mutex(path).linger(Duration::from_secs(3600));
+                let mutex =
+                    client.mutex(path).scheme(zkcoord::Scheme::Curator).linger(Duration::from_secs(3600));
                 for _ in 0..rounds.parse()? {
                     let guard = mutex.acquire().timeout(Duration::from_secs(20)).wait()?;
                     let name = guard.node().rsplit('/').next().unwrap_or_default();
