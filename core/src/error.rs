@@ -79,17 +79,17 @@ error_codes! {
     Timeout = 1, "TIMEOUT", "AcquireTimeout",
         "the deadline passed, or more callers wait than `max_waiters` allows; nothing is held, no node is left, nothing was written";
     Cancelled = 2, "CANCELLED", "Cancelled",
-        "the caller cancelled";
+        "the caller cancelled the call";
     ConnectionLost = 3, "CONNECTION_LOST", "ConnectionLost",
-        "no server reachable; the operation was not applied";
+        "no server could be reached, and the operation was not applied";
     Indeterminate = 4, "INDETERMINATE", "Indeterminate",
         "a write was sent and its outcome cannot be learned, for example because the deadline passed meanwhile or the session of a guarded write died; it may or may not have been applied";
     SessionExpired = 5, "SESSION_EXPIRED", "SessionExpired",
-        "the operation was bound to a session that is gone";
+        "the session that the operation needed has expired";
     LockLost = 6, "LOCK_LOST", "LockLost",
-        "the guard is no longer valid";
+        "the lock was lost, or has already been released";
     NotAuthorized = 7, "NOT_AUTHORIZED", "NotAuthorized",
-        "ACL or authentication refused";
+        "the server refused the login, or a node's ACL forbids the operation";
     InvalidArgument = 8, "INVALID_ARGUMENT", "InvalidArgument",
         "an argument is not acceptable; the message names it and its value";
     BadData = 9, "BAD_DATA", "BadData",
@@ -99,17 +99,17 @@ error_codes! {
     SequenceExhausted = 11, "SEQUENCE_EXHAUSTED", "SequenceExhausted",
         "the lock directory's 32-bit sequence is used up or ambiguous";
     Quota = 12, "QUOTA", "QuotaExceeded",
-        "the server refused for quota, or the client has reached its lock limit";
+        "a quota on the server is used up, or the client has reached its lock limit";
     WouldDeadlock = 13, "WOULD_DEADLOCK", "WouldDeadlock",
-        "a waiting call from a callback, or from the owner that already holds the lock";
+        "the call would wait forever, because it comes from a callback or from the lock's own holder";
     Closed = 14, "CLOSED", "ClosedError",
         "the client was closed";
     Forked = 15, "FORKED", "ForkedError",
-        "used in a child of fork(); connect again there";
+        "the client was created before a fork(); connect again in the child";
     Unsupported = 16, "UNSUPPORTED", "Unsupported",
-        "the server or the build lacks it";
+        "the server, or this build of zkcoord, lacks a feature that the call needs";
     Internal = 17, "INTERNAL", "InternalError",
-        "a bug in zkcoord; the message says what";
+        "zkcoord has a bug, which the message describes";
 }
 
 impl ErrorCode {
