@@ -6,6 +6,7 @@ use crate::client::{Client, closing};
 use crate::counters::striped_counter::Adders;
 use crate::election::Election;
 use crate::error::{Error, ErrorCode};
+use crate::limits::rate_limiter::{RateLimiter, Role};
 use crate::locks::acquire::limit_hold;
 use crate::locks::{Guard, current_owners};
 use crate::op::{AcquireOptions, Op, Outcome};
@@ -32,6 +33,17 @@ impl Client {
             let flush = async move { tokio::time::timeout(limit, adders.flush()).await.unwrap_or(Ok(())) };
             Ok(Op::new(context.runtime(), |_| flush))
         })
+    }
+}
+
+#[doc(hidden)]
+impl RateLimiter {
+    /// Marks the numbers of this handle as placeholders, for a binding whose caller gave none. The handle uses the stored limit, and
+    /// its calls for permits fail while there is none. `peek` then uses the placeholders, which are 100 a second.
+    #[must_use]
+    pub fn without_numbers(mut self) -> RateLimiter {
+        self.role = Role::Placeholder;
+        self
     }
 }
 

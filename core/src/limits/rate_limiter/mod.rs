@@ -59,8 +59,8 @@ use answers::{bound_single_try, deadline_error, no_response, peek, try_acquire, 
 pub use decision::Decision;
 use local::{Call, Caller, Driver, Drivers, Recipient};
 pub use permit_reservation::PermitReservation;
-use shared::{Limit, Role, WaitLimit};
-pub(crate) use shared::{describe, expiry};
+use shared::{Limit, WaitLimit};
+pub(crate) use shared::{Role, describe, expiry};
 
 /// A rate limiter at a path, for all its clients together. Returned by [`Client::rate_limiter`](crate::Client::rate_limiter),
 /// which sends no request. The first acquire creates the node.
@@ -118,7 +118,7 @@ pub struct RateLimiter {
     context: SharedContext,
     parts: Result<(ZnodePath, Limit)>,
     on_unreachable: OnUnreachable,
-    role: Role,
+    pub(crate) role: Role,
     /// Set by the first call. It keeps this client's state of the limiter alive.
     driver: OnceLock<Arc<Driver>>,
     waits: Arc<Recorder>,

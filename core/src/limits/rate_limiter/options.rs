@@ -67,15 +67,6 @@ impl RateLimiter {
         self
     }
 
-    /// Marks the numbers of this handle as placeholders, for a binding whose caller gave none. The handle uses the stored limit, and
-    /// its calls for permits fail while there is none. `peek` then uses the placeholders, which are 100 a second.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn without_numbers(mut self) -> RateLimiter {
-        self.role = Role::Placeholder;
-        self
-    }
-
     /// Sets what happens to calls when no server answers. By default they fail, and [`acquire`](RateLimiter::acquire) waits for a
     /// connection.
     ///
