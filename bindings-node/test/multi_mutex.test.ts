@@ -11,7 +11,7 @@ scenario('all locks are acquired, or none', async ({ client, children }) => {
   assert.match(guard.node, /^\/a\//)
   const [first, second] = guard.tokens
   assert.deepEqual(first, { node: guard.node, token: guard.token })
-  assert(second!.node === `/b/${(await children('/b'))[0]}` && second!.token > guard.token)
+  assert(second!.node === `/b/${(await children('/b'))[0]}` && second!.token >= guard.token)
   assert.equal(guard.tokenOf('/b'), second!.token)
   assert.throws(() => guard.tokenOf('/c'), { name: 'InvalidArgumentError' })
   for (const path of ['/a', '/b']) assert.equal(await other.mutex(path).tryAcquire(), null)

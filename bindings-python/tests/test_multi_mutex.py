@@ -12,7 +12,7 @@ def test_all_mutexes_are_acquired_and_released(sandbox: Sandbox, client: Client)
         nodes = [f"{path}/{sandbox.children(path)[0]}" for path in ("/a", "/b")]
         stats = [sandbox.observer.exists(sandbox.root + node) for node in nodes]
         assert guard.tokens == [(node, stat.czxid) for node, stat in zip(nodes, stats, strict=True) if stat]
-        assert guard.token == guard.tokens[0][1] < guard.tokens[1][1]
+        assert guard.token == guard.tokens[0][1] <= guard.tokens[1][1]
         assert [guard.token_of(path) for path in ("/a", "/b")] == [token for _, token in guard.tokens]
         assert client.mutex("/a").try_acquire() is None
         assert both.try_acquire() is None

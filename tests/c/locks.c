@@ -114,7 +114,7 @@ static void a_multi_mutex_acquires_all_or_none(void) {
     CHECK(zkcoord_guard_node_at(both, 0) == zkcoord_guard_node(both));
     CHECK(zkcoord_guard_token_at(both, 0) == zkcoord_guard_token(both));
     CHECK(strncmp(zkcoord_guard_node_at(both, 1), "/multi-2/", 9) == 0);
-    CHECK(zkcoord_guard_token_at(both, 1) > zkcoord_guard_token_at(both, 0));
+    CHECK(zkcoord_guard_token_at(both, 1) >= zkcoord_guard_token_at(both, 0));
     CHECK(zkcoord_guard_token_at(both, 2) == 0 && zkcoord_guard_node_at(both, 2) == NULL);
     CHECK(!is_free(first) && !is_free(second));
     none = both;

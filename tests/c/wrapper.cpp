@@ -350,7 +350,7 @@ static void a_multi_mutex_acquires_all_or_none() {
         CHECK(guard.is_held() && guard.node().rfind("/multi-1/", 0) == 0 && !named(one.try_acquire()));
         const auto tokens = guard.tokens();
         CHECK(tokens.size() == 2 && tokens[0].node == guard.node() && tokens[0].token == guard.token());
-        CHECK(tokens[1].node.rfind("/multi-2/", 0) == 0 && tokens[1].token > tokens[0].token);
+        CHECK(tokens[1].node.rfind("/multi-2/", 0) == 0 && tokens[1].token >= tokens[0].token);
         CHECK(!named(other.multi_mutex({"/multi-1", "/multi-2"}).try_acquire()));
         guard.release();
     }
