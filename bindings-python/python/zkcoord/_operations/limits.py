@@ -100,7 +100,8 @@ class LimitFactory(Generic[_RateLimiter, _MissGuard]):
             window: The seconds within which misses count together, from 0.001 to 86400.
             hold: For how many seconds the key is then reported absent, from 0.001 to 86400.
             share: ``True`` returns a value that one caller has found to all callers of this client that asked before
-                its load began. They get the same object. ``False`` lets each look the key up itself.
+                its load began. They get the same object. Later callers wait for the next load, to avoid stale data.
+                ``False`` lets each caller look the key up itself.
             load_timeout: After how many seconds other callers may look a key up that is still being looked up, from
                 0.001 to 86400. The slow lookup goes on, and its caller gets the value.
             on_unreachable: The outcome when no server answers. ``"raise"``: the call waits for a connection, and raises
