@@ -5,6 +5,7 @@
 //! get the error, because somebody may wait for the thread to end.
 
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc;
 use std::time::Duration;
 
 use pyo3::exceptions::{PyKeyboardInterrupt, PySystemExit};
@@ -16,6 +17,9 @@ use crate::op::{Op, SLICE, none};
 static HAS_BEGUN: AtomicBool = AtomicBool::new(false);
 
 const DELAY: Duration = Duration::from_secs(3);
+
+/// How long an exit waits for the warning about an overrun, in case a callback of the program is stuck ahead of it.
+const WARNING_DELAY: Duration = Duration::from_millis(500);
 
 /// Begins the grace period of all running functions but `callers`. Returns the wait for them, if any is running.
 #[pyfunction]
@@ -33,16 +37,26 @@ pub(crate) fn shut_down(py: Python<'_>) -> PyResult<()> {
         let _finished_below = py.detach(|| zkcoord::shutdown().timeout(Duration::ZERO).wait());
     }
     py.detach(|| zkcoord::close_at_exit(None));
-    drained.and_then(|()| check_interrupt(py))
+    if drained? {
+        py.detach(wait_for_warnings);
+    }
+    check_interrupt(py)
 }
 
-fn wait_for_other_threads(py: Python<'_>) -> PyResult<()> {
-    if let Some(mut draining) = zkcoord::drain_at_exit(&[zkcoord::thread_owner()]) {
-        while py.detach(|| draining.wait_for(SLICE)).is_none() {
-            check_interrupt(py)?;
-        }
+/// Gives the functions on other threads their grace period. Returns whether there were any.
+fn wait_for_other_threads(py: Python<'_>) -> PyResult<bool> {
+    let Some(mut draining) = zkcoord::drain_at_exit(&[zkcoord::thread_owner()]) else { return Ok(false) };
+    while py.detach(|| draining.wait_for(SLICE)).is_none() {
+        check_interrupt(py)?;
     }
-    Ok(())
+    Ok(true)
+}
+
+/// Waits for the callback thread, which may still have to print that a function has overrun its grace period.
+fn wait_for_warnings() {
+    let (sender, receiver) = mpsc::channel::<()>();
+    zkcoord::callback::dispatch(move || drop(sender));
+    let _bounded = receiver.recv_timeout(WARNING_DELAY);
 }
 
 /// Runs the pending signal handlers, and fails only with `KeyboardInterrupt`. A process often gets SIGTERM twice, from its supervisor
