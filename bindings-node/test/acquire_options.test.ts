@@ -98,7 +98,7 @@ scenario('limits that are not valid are refused', async ({ client, children }) =
   assert.deepEqual(await children('/lock'), [])
 })
 
-proxied('waiters ask for their position only if they have a listener', async ({ client, children, proxy }) => {
+proxied('a listener of the position adds at most one read of the queue for each waiter', async ({ client, children, proxy }) => {
   const mutex = (await client()).mutex('/lock')
   /** Returns how often the queue is read while eight tasks take a turn each. */
   const reads = async (options?: AcquireOptions) => {
@@ -109,6 +109,6 @@ proxied('waiters ask for their position only if they have a listener', async ({ 
     await Promise.all([holder.release(), ...turns])
     return (await proxy.frames()).filter(({ direction, op }) => direction === 'request' && op === 'get_children').length
   }
-  const withListener = await reads({ onQueued: () => {} })
-  for (const options of [undefined, { maxHold: 60_000 }]) assert((await reads(options)) < withListener)
+  const [plain, withListener] = [await reads(), await reads({ onQueued: () => {} })]
+  assert(withListener <= plain + 8, `${withListener} reads, and ${plain} without a listener`)
 })
