@@ -302,7 +302,7 @@ class Client(
 
         Operations in progress raise :class:`~zkcoord.ClosedError`. If no server answers, it waits for a second, or for
         a session timeout if there is something to write; the servers then end the session by its timeout. May be called
-        again.
+        again. It spends at most a quarter of the session timeout on deleting the client's expired data.
 
         Code under a plain lock is told to stop when all leaders, shards and jobs have ended, or after two thirds of the
         grace period unless it runs inside one of them. The loader of a miss guard is not waited for. Afterwards, the
