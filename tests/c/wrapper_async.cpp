@@ -180,8 +180,8 @@ static void every_waiting_call_has_an_asynchronous_one() {
     auto limiter = client.rate_limiter("/limit", 2, 1h);
     limiter.acquire_async(1, {}, use_future).get();
     CHECK(limiter.try_acquire_async(1, use_future).get() && !limiter.try_acquire_async(1, use_future).get());
-    CHECK(limiter.peek_async(1, {}, use_future).get().allowed() &&
-          limiter.check_async(1, {}, use_future).get().allowed());
+    CHECK(!limiter.peek_async(1, {}, use_future).get().allowed() &&
+          !limiter.check_async(1, {}, use_future).get().allowed());
     limiter.update_async(3, {}, {}, {}, use_future).get();
     CHECK(limiter.try_acquire_async(1, use_future).get());
     limiter.reset_async({}, use_future).get();
