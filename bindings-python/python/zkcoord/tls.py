@@ -15,7 +15,7 @@ class Tls:
     """The encryption of connections and the certificates of both sides: the argument ``tls`` of :func:`connect`.
 
     The files hold PEM or DER. They are checked before anything is sent, and read again for every new connection, so
-    that renewed certificates need no restart.
+    that renewed certificates need no restart. The client uses TLS 1.2 or 1.3.
 
     Args:
         ca: The file with the certificates of the only authorities to trust. ``None``: those of the system, which the
