@@ -50,6 +50,16 @@ def test_a_reload_reaches_only_the_command_and_spares_a_standby(sandbox: Sandbox
     assert standby.line() == "HUP"
 
 
+def test_a_service_that_fails_after_a_reload_is_replaced(sandbox: Sandbox) -> None:
+    service = "trap 'echo reloaded' HUP; sleep 600 & echo $!; wait; exit 3"
+    leader = Running(sandbox, "elect", "/a", "--", "sh", "-c", service)
+    worker = int(leader.line())
+    leader.signal(signal.SIGHUP)
+    assert leader.line() == "reloaded"
+    assert leader.finish().code == 3
+    await_end(worker)
+
+
 def test_a_reload_signal_that_ends_the_command_reaches_its_children(sandbox: Sandbox) -> None:
     running = Running(sandbox, "lock", "/lock", "--", "sh", "-c", "sleep 600 & echo; wait")
     running.line()

@@ -16,9 +16,10 @@ command is stopped before another host can take over, and restarted on re-electi
 command exits on its own, the next host takes over and zkcoord exits with the same code. Run
 it on every host, under a service manager that restarts it.
 
-The environment and signals work as for zkcoord lock. If a signal kills the command, any
-processes it leaves behind get SIGTERM. A standby ignores SIGHUP, SIGUSR1, SIGUSR2 and SIGALRM,
-so a reload may be sent to every host. After --max-hold, the host becomes a standby again.
+The environment and signals work as for zkcoord lock. If a signal kills the command, or it
+fails after a reload, any processes it leaves behind get SIGTERM. A standby ignores SIGHUP,
+SIGUSR1, SIGUSR2 and SIGALRM, so a reload may be sent to every host. After --max-hold, the host
+becomes a standby again.
 """
 _EPILOG = """\
 examples:

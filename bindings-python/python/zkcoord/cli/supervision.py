@@ -85,8 +85,8 @@ class Supervisor:
         client: The client whose session holds the lock.
         grace: The seconds from SIGTERM to SIGKILL. ``None``: a quarter of the session timeout.
         is_quiet: ``True`` to report nothing but losses.
-        is_service: ``True`` if the rest of the group gets SIGTERM when a signal ends the command. Otherwise the
-            helpers of a service that has crashed would keep other hosts from taking over.
+        is_service: ``True`` if the rest of the group gets SIGTERM when a signal ends the command, or when it
+            fails after a reload. Otherwise the helpers of a crashed service would keep other hosts from taking over.
     """
 
     def __init__(
@@ -224,7 +224,9 @@ class _SupervisedCommand:
         for number in sent_to_group | self._sent_to_command_only:
             if code in (-number, exit_codes.of_signal(number)):
                 (self._send_to_others if number in sent_to_group else self._send)(number)
-        if is_signalled and self._rules.is_service and not self._got_sigterm:
+        # A service that succeeds after a reload may have handed over to a new process, as in gunicorn's upgrade.
+        has_crashed = is_signalled or (code != 0 and bool(self._sent_to_command_only))
+        if has_crashed and self._rules.is_service and not self._got_sigterm:
             self._send(signal.SIGTERM)
         if not self._rules.is_quiet:
             self._report_at = _now() + _REPORT_AFTER
