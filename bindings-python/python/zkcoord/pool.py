@@ -55,9 +55,15 @@ def acquire_any(mutexes: Sequence[Mutex], timeout: float | timedelta | None = No
         # A caller that may still wait outlasts an outage.
         if time_left() == 0:
             raise
+    taken = f"others hold all of {', '.join(mutex._name for mutex in mutexes)}"
     if time_left() == 0:
-        raise AcquireTimeout(f"others hold all of {', '.join(mutex._name for mutex in mutexes)}")
-    return _first_granted(mutexes, time_left())
+        raise AcquireTimeout(taken)
+    try:
+        return _first_granted(mutexes, time_left())
+    except AcquireTimeout as error:
+        if error.unreachable:
+            raise
+        raise AcquireTimeout(f"{taken}; {error}") from None
 
 
 def _first_granted(mutexes: Sequence[Mutex], timeout: float | None) -> tuple[int, Guard]:

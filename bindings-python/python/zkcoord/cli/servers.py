@@ -116,7 +116,9 @@ def _answer(command: bytes, connection: socket.socket) -> str:
             received += more
     except TimeoutError:
         if not received:
-            raise _NoAnswer("is silent: it is frozen or overloaded, or expects --tls") from None
+            raise _NoAnswer(
+                "is silent: it is frozen or overloaded, or expects --tls, or is no ZooKeeper"
+            ) from None
     if not received:
         raise _NoAnswer("closes the connection without an answer")
     return received.decode(errors="replace")
