@@ -65,7 +65,12 @@ pub fn is_calm(plan: &Plan, host: Option<Host>, since: Millis) -> bool {
             || network::connections_of(host).1 > 1
             || network::server_of(host).is_some_and(is_replaced_leader)
     });
-    felt(plan, host, if has_aftermath { 0 } else { since }).is_empty()
+    // A paused server answers handshakes late. The client takes it for busy, and may pause for longer than a session timeout.
+    let is_backing_off = host.is_some_and(|host| network::server_of(host).is_none())
+        && felt(plan, host, since.saturating_sub(plan.recovery()))
+            .iter()
+            .any(|it| it.kind == Kind::PauseServer);
+    !is_backing_off && felt(plan, host, if has_aftermath { 0 } else { since }).is_empty()
 }
 
 /// Returns whether the faults since a time were long enough to outlast a lease, of which 3/8 of the session timeout always remain.
