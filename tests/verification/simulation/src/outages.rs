@@ -66,7 +66,7 @@ pub fn is_calm(plan: &Plan, host: Option<Host>, since: Millis) -> bool {
             || network::server_of(host).is_some_and(is_replaced_leader)
     });
     // A paused server answers handshakes late. The client takes it for busy, and may pause for longer than a session timeout.
-    let is_backing_off = host.is_some_and(|host| network::server_of(host).is_none())
+    let is_backing_off = host.is_some_and(|host| network::connections_of(host).1 == 0)
         && felt(plan, host, since.saturating_sub(plan.recovery()))
             .iter()
             .any(|it| it.kind == Kind::PauseServer);
