@@ -25,10 +25,10 @@ def application(environ, start_response):
 
 def test_no_request_is_dropped_at_a_reload(zookeeper: ZooKeeper, tmp_path: Path) -> None:
     (tmp_path / "shop.py").write_text(APPLICATION)
-    port, elect = (
-        free_port(),
-        [sys.executable, "-m", "zkcoord", "elect", "--hosts", zookeeper.hosts, "/shop", "--"],
-    )
+    port = free_port()
+    # If the suite runs under nohup, zkcoord would keep ignoring the signal.
+    program = ["env", "--default-signal=HUP", sys.executable, "-m", "zkcoord"]
+    elect = [*program, "elect", "--hosts", zookeeper.hosts, "/shop", "--"]
     command = shlex.join(elect) + " gunicorn --workers 2 --bind 127.0.0.1:$PORT shop"
 
     def get(_: int) -> int:
