@@ -114,6 +114,9 @@ def test_a_loss_kills_a_descendant_that_keeps_starting_groups(sandbox: Sandbox, 
         "    os.setpgid(0, 0); time.sleep(0.002)\n"
         "print('survived')"
     )
+    # On a busy host, a look at every process takes longer than each of these lives.
+    crowd = "for _ in $(seq 400); do setsid sleep 600 >&- & echo $!; done"
+    pids.extend(map(int, subprocess.check_output(["sh", "-c", crowd]).split()))
     running = Running(sandbox, "lock", "/a", "--grace", "0.5", *shell('"$@" & exec sleep 600', hops))
     running.line()
     delete_lock(sandbox)

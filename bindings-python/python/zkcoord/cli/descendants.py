@@ -62,7 +62,7 @@ class Descendants:
 
     def find(self) -> list[Process]:
         """Returns the descendants, including zombies, and remembers them in case they become orphans."""
-        return self._select(list(processes()))
+        return self._select(list(processes(self._session)))
 
     def remaining_groups(self) -> set[int]:
         """Returns the groups in which a descendant may still run."""
@@ -71,7 +71,7 @@ class Descendants:
 
     def signal(self, number: int) -> list[Process]:
         """Sends a signal to the descendants that this user may signal. Returns all, as they were before it."""
-        everyone = list(processes())
+        everyone = list(processes(self._session))
         found = self._select(everyone)
         # A signal to a group also reaches a child that is being forked, but a group may have other members.
         # kill() gives the ids 0 and 1 another meaning than that of a group.
@@ -97,13 +97,16 @@ class Descendants:
             self._suspended = set()
 
     def _halt(self, number: int) -> list[Process]:
-        """Repeats a signal until it finds no new process. Returns each process as it was first found."""
+        """Repeats a signal until a round finds no change. Returns each process as it was first found."""
         halted: dict[tuple[int, int], Process] = {}
+        previous: set[Process] = set()
         for _ in range(_MAX_ROUNDS):
-            new = {each.identity: each for each in self.signal(number) if each.identity not in halted}
-            if not new:
+            # A process that has changed its group may have missed the signal, and one that has ended may have forked.
+            found = set(self.signal(number))
+            if found <= previous:
                 break
-            halted |= new
+            halted = {each.identity: each for each in found} | halted
+            previous = found
         return list(halted.values())
 
     def _select(self, everyone: list[Process]) -> list[Process]:
@@ -128,25 +131,44 @@ class Descendants:
         return False
 
 
-def processes() -> Iterator[Process]:
-    """Yields the processes that ``/proc`` shows."""
+def processes(session: int) -> Iterator[Process]:
+    """Yields the processes of a session that ``/proc`` shows, and their ancestors."""
     if not _has_own_proc():
         return
+    # Only these are read, because reading all takes so long on a busy host that a signal would come too late.
+    ids = [int(name) for name in os.listdir("/proc") if name.isdigit() and _session_of(int(name)) == session]
+    listed = set(ids)
+    for process in filter(None, map(_read, ids)):
+        yield process
+        if process.parent not in listed:
+            listed.add(process.parent)
+            ids.append(process.parent)
+
+
+def _session_of(process: int) -> int | None:
+    try:
+        return os.getsid(process)
+    except OSError:
+        return None
+
+
+def _read(process: int) -> Process | None:
+    """Returns what ``/proc`` shows of a process, or ``None`` if it has been collected."""
     # Without pathlib, which is slow to import.
-    for name in filter(str.isdigit, os.listdir("/proc")):
-        with suppress(OSError), open(f"/proc/{name}/stat", "rb") as stat:  # it may have been collected
-            # The fields from the third on, see proc_pid_stat(5). The second is a name, which may contain anything.
-            if fields := stat.read().rpartition(b")")[2].split():
-                yield Process(
-                    id=int(name),
-                    parent=int(fields[1]),
-                    group=int(fields[2]),
-                    session=int(fields[3]),
-                    start_time=int(fields[19]),
-                    is_stopped=fields[0] == b"T",
-                    # A process whose first thread has ended is shown as a zombie while its other threads work.
-                    can_run=fields[0] != b"Z" or int(fields[17]) > 1,
-                )
+    with suppress(OSError), open(f"/proc/{process}/stat", "rb") as stat:
+        # The fields from the third on, see proc_pid_stat(5). The second is a name, which may contain anything.
+        if fields := stat.read().rpartition(b")")[2].split():
+            return Process(
+                id=process,
+                parent=int(fields[1]),
+                group=int(fields[2]),
+                session=int(fields[3]),
+                start_time=int(fields[19]),
+                is_stopped=fields[0] == b"T",
+                # A process whose first thread has ended is shown as a zombie while its other threads work.
+                can_run=fields[0] != b"Z" or int(fields[17]) > 1,
+            )
+    return None
 
 
 def _has_own_proc() -> bool:

@@ -143,4 +143,4 @@ def _adopt_orphans() -> None:
 
 def _members(group: int) -> dict[int, bool]:
     """Returns the processes of a group that ``/proc`` shows, and for each whether it can still run."""
-    return {each.id: each.can_run for each in processes() if each.group == group}
+    return {each.id: each.can_run for each in processes(os.getsid(0)) if each.group == group}

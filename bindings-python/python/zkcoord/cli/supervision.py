@@ -308,9 +308,10 @@ class _SupervisedCommand:
             kill_at = min(kill_at, self._terminated + self._rules.grace)
         if now < kill_at:
             return kill_at - now
+        # At every check, because a descendant that keeps forking can outrun one attempt.
+        self._group.kill_all()
         if not self._killed:
             self._killed = self.was_cut_short = True
-            self._group.kill_all()
             self._out.event("killed", "the command gets SIGKILL")
         return None
 
