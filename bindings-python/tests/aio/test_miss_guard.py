@@ -99,7 +99,15 @@ def test_the_blocking_api_refuses_an_async_function(sandbox: Sandbox) -> None:
 async def test_waiting_callers_share_a_found_value(client: aio.Client) -> None:
     database = AsyncDatabase(ada=["the value"])
     misses = client.miss_guard("/misses")
-    values = await asyncio.gather(*(misses.load("ada", database.query_slowly) for _ in range(50)))
+    waiters = []
+
+    async def query(key):
+        waiters.extend(asyncio.create_task(misses.load(key, database.query_slowly)) for _ in range(50))
+        await asyncio.sleep(0)  # each task begins its lookup
+        return "an older value"
+
+    assert await misses.load("ada", query) == "an older value"
+    values = await asyncio.gather(*waiters)
     assert database.asked == ["ada"]
     assert all(value is database.values["ada"] for value in values)
     database.asked.clear()
