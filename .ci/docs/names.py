@@ -52,7 +52,8 @@ FOREIGN = """
     Counter Election Lock NonBlockingLease Party ReadLock Semaphore SetPartitioner WriteLock add_listener cancel
     contenders get handler lock retry start stop value
 
-    CLIENT_FOUND_ROWS CONN_MAX_AGE NEXT_RUNTIME O_EXCL PER_CLIENT clone createClient execv extend owned quick_exit reacquire
+    CLIENT_FOUND_ROWS CONN_MAX_AGE NEXT_RUNTIME O_EXCL PER_CLIENT clone createClient execv extend owned quick_exit
+    reacquire
 """
 # Documents about other libraries alone.
 ABOUT_OTHERS = ("core/tests/core/scenarios/README.md",)

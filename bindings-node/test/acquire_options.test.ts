@@ -98,17 +98,21 @@ scenario('limits that are not valid are refused', async ({ client, children }) =
   assert.deepEqual(await children('/lock'), [])
 })
 
-proxied('a listener of the position adds at most one read of the queue for each waiter', async ({ client, children, proxy }) => {
-  const mutex = (await client()).mutex('/lock')
-  /** Returns how often the queue is read while eight tasks take a turn each. */
-  const reads = async (options?: AcquireOptions) => {
-    const holder = await mutex.acquire()
-    await proxy.clearFrames()
-    const turns = Array.from({ length: 8 }, () => mutex.run(() => {}, options))
-    await eventually(async () => (await children('/lock')).length === 9, 'all tasks wait')
-    await Promise.all([holder.release(), ...turns])
-    return (await proxy.frames()).filter(({ direction, op }) => direction === 'request' && op === 'get_children').length
-  }
-  const [plain, withListener] = [await reads(), await reads({ onQueued: () => {} })]
-  assert(withListener <= plain + 8, `${withListener} reads, and ${plain} without a listener`)
-})
+proxied(
+  'a listener of the position adds at most one read of the queue for each waiter',
+  async ({ client, children, proxy }) => {
+    const mutex = (await client()).mutex('/lock')
+    /** Returns how often the queue is read while eight tasks take a turn each. */
+    const reads = async (options?: AcquireOptions) => {
+      const holder = await mutex.acquire()
+      await proxy.clearFrames()
+      const turns = Array.from({ length: 8 }, () => mutex.run(() => {}, options))
+      await eventually(async () => (await children('/lock')).length === 9, 'all tasks wait')
+      await Promise.all([holder.release(), ...turns])
+      return (await proxy.frames()).filter(({ direction, op }) => direction === 'request' && op === 'get_children')
+        .length
+    }
+    const [plain, withListener] = [await reads(), await reads({ onQueued: () => {} })]
+    assert(withListener <= plain + 8, `${withListener} reads, and ${plain} without a listener`)
+  },
+)
