@@ -2801,7 +2801,7 @@ ZKCOORD_API zkcoord_status zkcoord_once_run_loop(const zkcoord_once *once, zkcoo
 
 /**
  * Ends the run loops of this object, or its first one if none has started yet. A run that is under way keeps its lock until
- * it is complete. Does not block. NULL is allowed.
+ * it is complete. From now on, calls without a timeout no longer stand by. Does not block. NULL is allowed.
  */
 ZKCOORD_API void zkcoord_once_leave(const zkcoord_once *once);
 

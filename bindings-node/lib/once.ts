@@ -160,7 +160,10 @@ export class Once {
     })
   }
 
-  /** Ends {@link Once.serve}, even if it has not started yet. A run that is under way finishes first. Does not wait. */
+  /**
+   * Ends {@link Once.serve}, even if it has not started yet. A run that is under way finishes first. From now on, calls
+   * without a timeout no longer stand by. Does not wait.
+   */
   leave(): void {
     this.#native.leave()
   }

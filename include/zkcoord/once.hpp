@@ -256,7 +256,10 @@ public:
     }
 #endif
 
-    /** Ends serve(), even if it has not started yet. A run that is under way finishes first. Does not wait. */
+    /**
+     * Ends serve(), even if it has not started yet. A run that is under way finishes first. From now on, calls without a timeout
+     * no longer stand by. Does not wait.
+     */
     void leave() const noexcept { zkcoord_once_leave(capi()); }
 
     /**

@@ -9,7 +9,7 @@
 //!    that ask for a finished job never queue for its mutex.
 //! 2. Acquire the mutex. If another client has it, the job is running there, or that client is at step 3 and will soon have decided.
 //!    A call without a timeout *stands by* in the mutex's queue, but only until the next run is due, and fails in an outage that lasts
-//!    for the connect timeout. Otherwise the calls of a scheduler would pile up.
+//!    for the connect timeout. Otherwise the calls of a scheduler would pile up. `leave` ends the standby too.
 //! 3. Read the record, and write it again, unchanged. The `mtime` of that write is the leader's time. If no run was due when the
 //!    caller asked, release the mutex. If the record shows an unfinished run although the mutex was free, that run failed or its
 //!    client died, so it is due again. The first client with a new schedule comes here even if no run is due, and records its
@@ -23,6 +23,7 @@
 //! mutex changes nothing. `decide.rs` has steps 3 and 4, and `new_key.rs` shortens them for a key that has no nodes.
 
 use std::future::pending;
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::{sleep, timeout};
@@ -35,14 +36,16 @@ use super::nodes::{Nodes, StoredJob};
 use super::policy::{Policy, cutoff};
 use super::record::{Progress, Record, system_time};
 use super::skip::{Answer, Skip, SkipReason};
-use super::{Counted, bounded};
+use super::{Counted, Once, bounded};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result, shown};
 use crate::locks::acquire::{TRY_TIMEOUT_DIVISOR, try_once};
 use crate::locks::{Guard, Mutex};
 use crate::op::Deadline;
 use crate::op::deadline::ZERO_TIMEOUT_WAIT;
+use crate::runtime::ProcessBound;
 use crate::util::time::Instant;
+use crate::work::Loops;
 
 /// How long to wait before checking again when another client holds the job's mutex but has not recorded a run yet.
 const HOLDER_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -69,6 +72,7 @@ pub(super) struct Call {
     pub(super) policy: Policy,
     pub(super) counted: Counted,
     deadline: Deadline,
+    loops: Arc<ProcessBound<Loops>>,
     /// When a call that stands by stops waiting for other clients. Set by its first read. It does not limit the call's requests, so
     /// a call that comes just before the next run still takes a free mutex.
     standby_end: Option<Deadline>,
@@ -96,19 +100,14 @@ enum RecordStatus {
 }
 
 impl Call {
-    pub(super) fn new(
-        nodes: Nodes,
-        mutex: Mutex,
-        policy: Policy,
-        counted: Counted,
-        deadline: Deadline,
-    ) -> Call {
+    pub(super) fn new(job: &Once, nodes: Nodes, policy: Policy, deadline: Deadline) -> Call {
         Call {
+            mutex: job.mutex(&nodes),
             nodes,
-            mutex,
             policy,
-            counted,
+            counted: job.counted,
             deadline,
+            loops: job.loops.clone(),
             standby_end: None,
             asked: Instant::now(),
             asked_at: None,
@@ -155,6 +154,23 @@ impl Call {
         self.deadline == Deadline::Never && self.policy.serving_since.is_none()
     }
 
+    /// Waits until the program leaves the job, if the call stands by.
+    async fn left(&self) {
+        match self.loops.get() {
+            Ok(loops) if self.stands_by() => loops.left().await,
+            _ => pending().await,
+        }
+    }
+
+    /// Sleeps, and returns `false` if the program leaves the job meanwhile. A close also ends the sleep, and fails the next read.
+    async fn stays_for(&self, wait: Duration) -> bool {
+        tokio::select! {
+            biased;
+            () = self.left() => false,
+            _ = timeout(wait, self.nodes.context.closing()) => true,
+        }
+    }
+
     /// Asks for the turn. If the job is backing off after a failed run, and the back-off ends within the timeout, waits and asks
     /// again, so that this caller takes the run over. Does not wait when called from `serve`, which sleeps in its own loop.
     async fn ask_through_backoff(&mut self) -> Result<Answer> {
@@ -169,12 +185,9 @@ impl Call {
                 Deadline::Once => false,
                 Deadline::At(end) => retry + ZERO_TIMEOUT_WAIT <= end,
             };
-            if !has_time {
+            if !has_time || !self.stays_for(retry.saturating_duration_since(Instant::now())).await {
                 return Ok(answer);
             }
-            // Stop sleeping early if the client is closing. The next read then fails with `CLOSED`.
-            let wait = retry.saturating_duration_since(Instant::now());
-            let _closing = timeout(wait, self.nodes.context.closing()).await;
         }
     }
 
@@ -275,9 +288,9 @@ impl Call {
             let attempt = self.nodes.context.options().session_timeout / TRY_TIMEOUT_DIVISOR;
             *end = (self.asked + wait + attempt).clamp(*end, *end + wait);
         }
-        // Stop sleeping early if the client is closing. The read below then fails with `CLOSED`.
-        let _closing = timeout(wait, self.nodes.context.closing()).await;
-        (self.asked, self.asked_at) = (Instant::now(), now.map(|now| now + early_by));
+        if self.stays_for(wait).await {
+            (self.asked, self.asked_at) = (Instant::now(), now.map(|now| now + early_by));
+        }
         self.note_standby_end(stored.record.as_ref());
         bounded(self.deadline, &self.nodes.context).answer(self.read()).await
     }
@@ -396,13 +409,16 @@ impl Call {
         if self.deadline.is_once() {
             return self.mutex.try_acquire().await;
         }
-        match self.mutex.acquire().until(self.standby_end.unwrap_or(self.deadline)).await {
-            // Try once more, because the time may have run out before the server has answered.
-            Err(error) if error.code() == ErrorCode::Timeout && self.stands_by() => {
-                self.mutex.try_acquire().timeout(LAST_TRY_TIMEOUT).await
-            }
-            acquired => acquired.map(Some),
+        tokio::select! {
+            biased;
+            () = self.left() => {}
+            acquired = self.mutex.acquire().until(self.standby_end.unwrap_or(self.deadline)) => match acquired {
+                Err(error) if error.code() == ErrorCode::Timeout && self.stands_by() => {}
+                acquired => return acquired.map(Some),
+            },
         }
+        // Try once more, because the standby may have ended before the server has answered.
+        self.mutex.try_acquire().timeout(LAST_TRY_TIMEOUT).await
     }
 
     /// Checks whether the unfinished run in `record` is really still running, which a timeout on the mutex does not prove.

@@ -156,7 +156,7 @@ impl Once {
     /// While another client runs it, this *stands by*: it waits for the outcome, and takes over if that client fails or dies. It also
     /// waits for the next of a failed job's [attempts](Once::attempts). It skips with [`SkipReason::Running`] or
     /// [`SkipReason::BackingOff`] if that would outlast the [timeout](Op::timeout), or without one the time until the next run is due.
-    /// With a timeout of 0 it skips at once.
+    /// With a timeout of 0 it skips at once, and so does a call without a timeout after [`leave`](Once::leave).
     ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
     /// for at most a minute, or a sixtieth of the time between two runs if that is less. It does so only if the time comes within its
@@ -190,21 +190,19 @@ impl Once {
     pub fn begin(&self) -> Op<Result<OnceRun, Skip>> {
         Op::attempt(|| {
             let (nodes, policy) = self.nodes()?;
-            let mutex = self.mutex(&nodes);
-            let (runtime, counted) = (nodes.context.runtime().clone(), self.counted);
+            let (runtime, job) = (nodes.context.runtime().clone(), self.clone());
             // Capture the caller's span, so that the mutex's span becomes its child although it is created in another task.
             let span = tracing::Span::current();
             nodes.context.shared::<Running>().nest_job();
             let delay = ClosedDelay::new(&nodes.context);
-            let instruments = self.instruments.clone();
             let turn = move |deadline| {
                 let limit = nodes.context.bounded(deadline);
-                let mut call = Call::new(nodes, mutex, policy, counted, deadline);
+                let mut call = Call::new(&job, nodes, policy, deadline);
                 async move {
                     let answer = call.turn().instrument(span).await;
                     limit.run(delay.wait(answer.as_ref().err())).await;
                     if let Ok(Err(skip)) = &answer {
-                        instruments.count_run(if skip.why == SkipReason::Paused {
+                        job.instruments.count_run(if skip.why == SkipReason::Paused {
                             Run::Paused
                         } else {
                             Run::Skipped

@@ -99,7 +99,8 @@ impl Once {
     }
 
     /// Ends every [`serve`](Once::serve) of this handle and its clones, or the first one if none has started yet. A run that is under
-    /// way keeps its lock, and `serve` returns once it has finished. Does not wait.
+    /// way keeps its lock, and `serve` returns once it has finished. From now on, [`begin`](Once::begin) and [`run`](Once::run)
+    /// without a timeout no longer stand by. Does not wait.
     ///
     /// # Examples
     /// ```no_run
@@ -120,8 +121,7 @@ impl Once {
         let mut watch = JobWatch::new(nodes.clone());
         loop {
             let watched = watch.renew().await;
-            let mut call =
-                Call::new(nodes.clone(), self.mutex(&nodes), policy, self.counted, Deadline::Never);
+            let mut call = Call::new(self, nodes.clone(), policy, Deadline::Never);
             let turn = match watched {
                 Ok(()) => call.turn().await,
                 Err(error) => Err(error),

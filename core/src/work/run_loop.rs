@@ -148,14 +148,11 @@ impl State {
 
 /// The loops of a handle and its clones.
 #[derive(Debug, Default)]
-pub(crate) struct Loops(parking_lot::Mutex<Started>);
-
-#[derive(Debug, Default)]
-struct Started {
+pub(crate) struct Loops {
     /// The loops that have been started. Ended loops are pruned only when a new one is added, so this is empty only before the
     /// first.
-    loops: Vec<Weak<Control>>,
-    ends_first_loop: bool,
+    started: parking_lot::Mutex<Vec<Weak<Control>>>,
+    has_left: watch::Sender<bool>,
 }
 
 impl Loops {
@@ -191,24 +188,29 @@ impl Loops {
     }
 
     fn add(&self, control: &Arc<Control>) {
-        let mut started = self.0.lock();
-        if started.ends_first_loop && started.loops.is_empty() {
+        let mut started = self.started.lock();
+        if *self.has_left.borrow() && started.is_empty() {
             control.leave();
         }
-        started.loops.retain(|other| other.strong_count() > 0);
-        started.loops.push(Arc::downgrade(control));
+        started.retain(|other| other.strong_count() > 0);
+        started.push(Arc::downgrade(control));
     }
 
     /// Ends the loops that have started.
     pub(crate) fn end_current(&self) {
-        self.0.lock().loops.iter().filter_map(Weak::upgrade).for_each(|control| control.leave());
+        self.started.lock().iter().filter_map(Weak::upgrade).for_each(|control| control.leave());
     }
 
     /// Ends all running loops. If none has been started yet, the first one will end at once, because a signal handler may call
     /// this just before `run`.
     pub(crate) fn leave(&self) {
-        self.0.lock().ends_first_loop = true;
+        self.has_left.send_replace(true);
         self.end_current();
+    }
+
+    /// Waits until [`leave`](Loops::leave) has been called.
+    pub(crate) async fn left(&self) {
+        drop(self.has_left.subscribe().wait_for(|has_left| *has_left).await);
     }
 }
 

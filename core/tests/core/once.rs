@@ -118,6 +118,35 @@ fn calls_without_a_timeout_do_not_pile_up_behind_a_run_that_hangs() {
 }
 
 #[test]
+fn leaving_ends_a_standby_behind_a_run() {
+    let sandbox = Sandbox::new();
+    let _running = run(&sandbox.client().once("/job"));
+    let job = sandbox.client().once("/job");
+    let (standby, mut timed) = (started([job.begin()]), job.begin().timeout(2 * TIMEOUT));
+    assert!(is_waiting(&mut timed));
+    sandbox.await_children("/job/lock", 3);
+    job.leave();
+    for mut call in standby.into_iter().chain([job.begin()]) {
+        let answer = call.wait_for(TIMEOUT);
+        assert!(matches!(answer, Some(Ok(Err(Skip { why: SkipReason::Running, .. })))), "{answer:?}");
+    }
+    sandbox.await_children("/job/lock", 2);
+    assert!(is_waiting(&mut timed));
+}
+
+#[test]
+fn leaving_ends_a_standby_for_the_next_attempt() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").every(HOUR).attempts(3);
+    run(&job).guard().release().wait().unwrap();
+    let mut standby = job.begin();
+    assert!(is_waiting(&mut standby));
+    job.leave();
+    let answer = standby.wait_for(TIMEOUT);
+    assert!(matches!(answer, Some(Ok(Err(Skip { why: SkipReason::BackingOff, .. })))), "{answer:?}");
+}
+
+#[test]
 fn a_call_without_a_timeout_runs_the_job_even_if_the_next_run_is_due_before_the_server_answers() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();

@@ -87,7 +87,7 @@ exported! {
 }
 
 /// Ends the run loops of this object, or its first one if none has started yet. A run that is under way keeps its lock until
-/// it is complete. Does not block. NULL is allowed.
+/// it is complete. From now on, calls without a timeout no longer stand by. Does not block. NULL is allowed.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_once_leave(once: Option<&zkcoord_once>) {
     run_infallible((), || once.iter().for_each(|once| once.0.leave()));

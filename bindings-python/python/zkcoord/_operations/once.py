@@ -96,7 +96,8 @@ class OnceOperations(Recipe[_zkcoord.Once], BlockAdvice):
     def leave(self) -> None:
         """Ends ``serve``, even if it has not started yet. A run that is under way finishes first.
 
-        Does not wait, and may be called from any thread or a signal handler.
+        From now on, ``run`` and ``begin`` without a timeout no longer stand by. Does not wait, and may be called from
+        any thread or a signal handler.
         """
         self._native.leave()
 
