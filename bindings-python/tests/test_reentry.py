@@ -7,7 +7,8 @@ from contextlib import ExitStack, contextmanager
 from contextvars import Context, copy_context
 
 import pytest
-from conftest import TIMEOUT, Sandbox
+import zkcoord
+from conftest import SHORT_SESSION_TIMEOUT, TIMEOUT, Background, Sandbox, eventually
 from zkcoord import AcquireTimeout, Client, Guard, Mutex, WouldDeadlock, aio
 
 
@@ -49,6 +50,21 @@ def test_requests_that_share_a_pool_thread_wait_for_a_writer(sandbox: Sandbox, c
         with pytest.raises(AcquireTimeout, match="has acquired it itself"):
             overlap(first, second)
         sandbox.await_children("/lock", 0)
+
+
+def test_a_long_wait_for_a_guard_of_the_same_thread_is_logged(sandbox, caplog):
+    with zkcoord.connect(sandbox.hosts, session_timeout=SHORT_SESSION_TIMEOUT) as client:
+        sides = client.rw_lock("/lock")
+        writing = sides.write.acquire()
+
+        def release_after_the_warning():
+            is_logged = eventually(lambda: "has acquired it itself" in caplog.text)
+            writing.release()
+            return is_logged
+
+        worker = Background(release_after_the_warning)
+        with sides.read.acquire():
+            assert worker.finish()
 
 
 @pytest.mark.parametrize("kind", ["reentrant", "write"])

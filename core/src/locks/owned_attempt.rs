@@ -13,9 +13,11 @@
 //!
 //! Before all that, a read lock joins one that the same thread or task has asked for, whoever owns it (`owner/`).
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use tokio::sync::OwnedMutexGuard;
+use tokio::time::timeout;
 
 use crate::context::Context;
 use crate::error::Result;
@@ -32,6 +34,8 @@ use crate::locks::standing::Standing;
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, Retry};
 use crate::path::ZnodePath;
+use crate::runtime::callback;
+use crate::util::stderr::OnceEachProcess;
 
 const HELD_BY_CALLER: &str = "the calling thread or task has acquired it itself, and is not its owner: release that guard \
                               first, or acquire both for one owner";
@@ -142,6 +146,34 @@ impl OwnedLockAttempt {
         Ok(Some(Guard::new(self.context.clone(), hold)))
     }
 
+    /// Returns whether the thread or task that asks has acquired a guard that this attempt must wait for.
+    fn waits_for_asker(&self) -> bool {
+        self.holds_of_asker().is_some_and(|entry| entry.blocks(self.role))
+    }
+
+    /// Queues behind a guard of the asking thread or task, and warns if that takes long. It is no error, because that thread may
+    /// have passed its guard to a worker.
+    async fn acquire_behind_asker(&mut self) -> Result<Option<Guard>> {
+        static WARNING: OnceEachProcess = OnceEachProcess::new();
+        let (entry, role, path) = (self.holds_of_asker(), self.role, self.path.clone());
+        let patience = self.context.options().session_timeout;
+        let mut acquire = pin!(async {
+            match self.requester.owner {
+                Some(owner) => self.acquire_for(owner).await,
+                None => self.attempt.acquire().await,
+            }
+        });
+        if let Ok(acquired) = timeout(patience, &mut acquire).await {
+            return acquired;
+        }
+        if entry.is_some_and(|entry| entry.blocks(role)) {
+            let message = format!("a call is still waiting, and {HELD_BY_CALLER}");
+            tracing::warn!(node = path.as_str(), "{message}");
+            callback::dispatch(move || WARNING.print(path.as_str(), &message));
+        }
+        acquire.await
+    }
+
     /// Records a new guard for the thread or task that has asked for it.
     fn record_for_asker(&self, guard: &Guard) {
         match self.requester.mere_asker() {
@@ -219,6 +251,7 @@ impl Attempt for OwnedLockAttempt {
         };
         let guard = match (joined, self.requester.owner) {
             (Some(guard), _) => Some(guard),
+            (None, _) if self.waits_for_asker() => Box::pin(self.acquire_behind_asker()).await?,
             (None, Some(owner)) => Box::pin(self.acquire_for(owner)).await?,
             (None, None) => self.attempt.acquire().await?,
         };
@@ -246,11 +279,9 @@ impl Attempt for OwnedLockAttempt {
             return WaitReason::contended(HELD_IN_PROCESS);
         }
         let reason = self.attempt.wait_reason();
-        match self.holds_of_asker() {
-            Some(entry) if entry.blocks(self.role) && !reason.is_unreachable() => {
-                reason.map_text(|reason| format!("{reason}; {HELD_BY_CALLER}"))
-            }
-            _ => reason,
+        match self.waits_for_asker() && !reason.is_unreachable() {
+            true => reason.map_text(|reason| format!("{reason}; {HELD_BY_CALLER}")),
+            false => reason,
         }
     }
 

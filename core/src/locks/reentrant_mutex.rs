@@ -203,8 +203,8 @@ impl ReentrantMutex {
 
     fn owned(&self) -> Result<&Mutex> {
         self.path()?;
-        let message = "a reentrant mutex needs an owner: call owned_by() with a number for the task, or with thread_owner() in \
-                       code that only blocks";
+        let message = "a reentrant mutex needs an owner: each task must call owned_by() with a number of its own, or each \
+                       thread that only blocks with its thread_owner()";
         self.mutex
             .has_owner()
             .then_some(&self.mutex)
