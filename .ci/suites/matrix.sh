@@ -30,7 +30,7 @@ skipped_in_3_5+=(every_kind_of_counter_above a_deletion_removes_all_records_and_
     a_change_among_five_hundred_members nodes_share_requests_and_two_sweeps listings_and_sweeps_that_try_once
     a_close_with_nothing_to_flush)
 # Without multi-reads, new paths cost more requests.
-skipped_in_3_5+=(new_counters_share a_burst_of_new_keys_there)
+skipped_in_3_5+=(new_counters_share a_burst_of_new_keys_there a_try_of_many_free_paths)
 # Curator's GroupMember uses persistent watches if its own jar of ZooKeeper has them, and 3.5 has none.
 skipped_in_3_5+=(members_of_curator_and_of_zkcoord)
 # Quotas are enforced from 3.7 on.
