@@ -85,6 +85,8 @@ build_c() {
 PROJECT_NAME = "zkcoord for C and C++"
 INPUT = include
 RECURSIVE = YES
+# Only the headers: doxygen cannot follow the links of README.md to the guides.
+FILE_PATTERNS = *.h *.hpp
 # This specialization of a template of the standard library confuses doxygen.
 INPUT_FILTER = "sed /std::is_error_code_enum/d"
 HTML_OUTPUT = $book/api/c
