@@ -267,6 +267,8 @@ impl Work {
                 "the leader's function returned after an outage, so this client leaves the election; to campaign again, call run again"
             );
         }
+        // Recording a job's success unregisters its function. A close must still wait for the release, which ends the block.
+        let _ending = call.turn.is_some().then(|| Registration::write(&call.context));
         call.end_turn(&outcome);
         let (_registration, active) = call.started.take().unzip();
         // Release the lock before ending the loop below. Ending the loop resigns its locks, which would report this one as lost.

@@ -1,5 +1,6 @@
 //! The attempts of a job, and what an operator does to it. `core/src/once/policy/tests.rs` tests the rules without a server.
 
+use std::sync::{Arc, mpsc};
 use std::time::{Duration, SystemTime};
 
 use crate::once::{connect, run};
@@ -90,6 +91,36 @@ fn a_run_that_a_close_cuts_short_is_no_attempt() {
     closing.join().unwrap().unwrap();
     fail(&job(&sandbox.client()));
     assert_eq!(skipped(&job(&sandbox.client())), SkipReason::GivenUp);
+}
+
+#[test]
+fn a_close_waits_for_the_release_of_a_job_that_is_already_recorded() {
+    /// Delays the release, which drops the guard's callbacks, and closes the client meanwhile.
+    struct CloseOnDrop(Client, mpsc::Sender<usize>, Arc<Sandbox>);
+
+    impl Drop for CloseOnDrop {
+        fn drop(&mut self) {
+            let (client, nodes_left, sandbox) = (self.0.clone(), self.1.clone(), self.2.clone());
+            std::thread::spawn(move || {
+                client.close().wait().unwrap();
+                nodes_left.send(sandbox.children("/job/lock").len()).unwrap();
+            });
+            std::thread::sleep(Duration::from_millis(300));
+        }
+    }
+
+    let sandbox = Arc::new(Sandbox::new());
+    let job = |client: &Client| client.once("/job").every(DAY);
+    let client = sandbox.client();
+    let serving = job(&client).run_loop().unwrap();
+    let (work, guard) = serving.next().timeout(TIMEOUT).wait().unwrap().unwrap();
+    assert!(work.start(thread_owner()));
+    let (sender, nodes_left) = mpsc::channel();
+    let closer = CloseOnDrop(client, sender, sandbox.clone());
+    guard.on_lost(move |_| drop(closer)).unwrap();
+    work.complete(WorkOutcome::Returned);
+    assert_eq!(nodes_left.recv_timeout(TIMEOUT), Ok(0));
+    assert_eq!(skipped(&job(&sandbox.client())), SkipReason::Done);
 }
 
 #[test]
