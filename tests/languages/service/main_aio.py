@@ -37,7 +37,7 @@ async def main():
         with working_on(subject):
             checkpoint = f"/checkpoints/{subject}"
             number = int((await client.value(checkpoint).get()).data)
-            while True:
+            while guard.is_held:
                 number += 1
                 await uninterrupted(step())
 

@@ -171,10 +171,11 @@ export class Trial {
     return this.#isTold && ['once', 'locked'].includes(this.what) ? /raises LOCK_LOST/ : /returns/
   }
 
-  /** Python's log goes to stderr by default. It shows an outage, a handled failure, and a job that is not recorded. */
+  /** Python's log goes to stderr by default. It shows an outage, a handled failure, `max_hold`, and a job that is not recorded. */
   get #mayPrint() {
     if (!['python', 'asyncio'].includes(this.language)) return this.when === 'outage' && this.isLoop
-    return ['outage', 'on_error'].includes(this.when) || (this.isJob && this.isRunning && this.#isTold)
+    if (['outage', 'on_error'].includes(this.when) || this.who === 'max_hold') return true
+    return this.isJob && this.isRunning && this.#isTold
   }
 
   async #judgeEnd() {
