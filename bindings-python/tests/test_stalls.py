@@ -99,5 +99,9 @@ def test_a_holder_reconnects_while_it_cannot_start_a_thread(kit, sandbox):
         """)
         assert holder.stdout.readline() == "limited\n"
         server.kill(0)
+        # Keep the server down until the outage is logged. A restart alone takes that long only on a busy machine.
+        warning = holder.stderr.readline()
+        assert warning.startswith("could not reconnect")
+        assert "cannot start a thread" in warning
         server.start_node(0)
         assert holder.communicate("\n", timeout=2 * TIMEOUT) == ("True\n", "")
