@@ -171,11 +171,17 @@ export class Trial {
     return this.#isTold && ['once', 'locked'].includes(this.what) ? /raises LOCK_LOST/ : /returns/
   }
 
-  /** Python's log goes to stderr by default. It shows an outage, a handled failure, `max_hold`, and a job that is not recorded. */
+  /** Python's log goes to stderr by default. It shows an outage, a handled failure, and a job that is not recorded. */
   get #mayPrint() {
     if (!['python', 'asyncio'].includes(this.language)) return this.when === 'outage' && this.isLoop
-    if (['outage', 'on_error'].includes(this.when) || this.who === 'max_hold') return true
+    if (['outage', 'on_error'].includes(this.when)) return true
     return this.isJob && this.isRunning && this.#isTold
+  }
+
+  /** Returns a pattern for the whole of stderr after a stop that involves no failure. */
+  get #expectedLog() {
+    const logsLoss = ['python', 'asyncio'].includes(this.language) && this.who === 'max_hold'
+    return logsLoss ? /^lock lost .*held for longer than max_hold\n$/ : /^$/
   }
 
   async #judgeEnd() {
@@ -189,7 +195,7 @@ export class Trial {
     assert.deepEqual(await this.#until(() => this.exit, 'rule 6: it exits'), [0, null], 'rule 4: nothing crashes')
     await this.#judgeRelease()
     assert.equal(this.#saw('called'), !['before', 'waiting'].includes(this.when), 'rule 3: no work starts')
-    if (!this.#mayPrint) assert.equal(this.stderr, '', 'rule 5: a planned stop prints nothing')
+    if (!this.#mayPrint) assert.match(this.stderr, this.#expectedLog, 'rule 5: a planned stop prints nothing else')
     if (!this.isJob || !this.isRunning) return
     const { lastSuccess } = await this.rival.once(this.path).status()
     assert.equal(lastSuccess !== null, this.#saw('ended') && !this.#isTold, 'rule 7: what finished, counts')
