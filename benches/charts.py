@@ -270,12 +270,12 @@ def fleet(part: Result, hot: Result) -> str:
     return table(["call", "keys", *map(heading, labels)], lines)
 
 
-def rates(part: Result, labels: tuple[str, ...]) -> str:
+def rates(part: Result, labels: tuple[str, ...], decimals: int = 0) -> str:
     """Returns a table of the rates of these contestants."""
     lines = []
     for workload in part["workloads"]:
         rows = by_label(workload)
-        cells = (f"{rows[label]['ops_per_s']:,.0f}" if label in rows else "" for label in labels)
+        cells = (f"{rows[label]['ops_per_s']:,.{decimals}f}" if label in rows else "" for label in labels)
         lines.append([workload["title"], *cells])
     return table(["workload", *map(heading, labels)], lines)
 
@@ -338,6 +338,7 @@ def page(text: str, parts: dict[str, Result]) -> str:
         "paths": peers([parts["paths"]], paths),
         "fleet": fleet(parts["fleet"], parts["hot"]),
         "three-nodes": rates(parts["three-nodes"], ("zkcoord", "Curator", "crate", PYTHON, "kazoo")),
+        "wide": rates(parts["wide"], ("zkcoord", "Curator", PYTHON, "kazoo"), decimals=1),
         "service": rates(parts["service"], service),
         "languages": relative(parts["languages"], (C, PYTHON)),
         "others": relative(parts["others"], (PYTHON, "zkcoord, Node")),
