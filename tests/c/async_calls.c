@@ -350,29 +350,32 @@ static void calls_of_a_miss_guard(void) {
     COMPLETES(OK, zkcoord_miss_guard_begin_async(misses, key, 3, -1, CALLBACK(on_turn, absent)), absent);
     CHECK(absent.object == NULL);
     /* Two callers come during a load that fails: one loads next, and the other gets its value. */
-    record failing = {0}, loading = {0}, waiting = {0}, destroyed = {0};
+    record failing = {0}, first = {0}, second = {0}, destroyed = {0};
     const uint8_t *shared = (const uint8_t *)"shared";
     COMPLETES(OK, zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, failing)), failing);
-    OK(zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, loading)));
-    OK(zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, waiting)));
+    OK(zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, first)));
+    OK(zkcoord_miss_guard_begin_shared_async(misses, shared, 6, -1, CALLBACK(on_turn, second)));
     /* The client begins its calls in order, so both callers wait when this one is back. */
     zkcoord_counter *later = new_counter(client, "/later");
     int64_t value = 0;
     OK(zkcoord_counter_get(later, TIMEOUT_MS, &value, &err));
     zkcoord_counter_free(later);
     zkcoord_load_turn_free(failing.object);
-    COMPLETED(OK, loading);
-    CHECK(zkcoord_load_turn_value(loading.object) == NULL);
-    EXPECT(TIMEOUT, zkcoord_op_wait(waiting.op, 200, &err));
-    OK(zkcoord_load_turn_share(loading.object, &destroyed, destroy, &err));
-    COMPLETED(OK, waiting);
-    CHECK(zkcoord_load_turn_value(waiting.object) == &destroyed && !zkcoord_load_turn_is_held(waiting.object));
-    EXPECT(INVALID_ARGUMENT, zkcoord_load_turn_report(waiting.object, true, -1, &err));
-    EXPECT(INVALID_ARGUMENT, zkcoord_load_turn_share(loading.object, NULL, NULL, &err));
-    OK(zkcoord_load_turn_report(loading.object, true, -1, &err));
-    zkcoord_load_turn_free(loading.object);
+    /* Either one may load, because lookups queue when their first reads return, not in the order of the calls. */
+    EVENTUALLY(first.done || second.done);
+    record *loading = first.done ? &first : &second, *waiting = loading == &first ? &second : &first;
+    COMPLETED(OK, *loading);
+    CHECK(zkcoord_load_turn_value(loading->object) == NULL);
+    EXPECT(TIMEOUT, zkcoord_op_wait(waiting->op, 200, &err));
+    OK(zkcoord_load_turn_share(loading->object, &destroyed, destroy, &err));
+    COMPLETED(OK, *waiting);
+    CHECK(zkcoord_load_turn_value(waiting->object) == &destroyed && !zkcoord_load_turn_is_held(waiting->object));
+    EXPECT(INVALID_ARGUMENT, zkcoord_load_turn_report(waiting->object, true, -1, &err));
+    EXPECT(INVALID_ARGUMENT, zkcoord_load_turn_share(loading->object, NULL, NULL, &err));
+    OK(zkcoord_load_turn_report(loading->object, true, -1, &err));
+    zkcoord_load_turn_free(loading->object);
     CHECK(destroyed.destroyed == 0);
-    zkcoord_load_turn_free(waiting.object);
+    zkcoord_load_turn_free(waiting->object);
     EVENTUALLY(destroyed.destroyed == 1);
     COMPLETES(OK, zkcoord_miss_guard_forget_async(misses, key, 3, -1, CALLBACK(on_done, forgotten)), forgotten);
     zkcoord_miss_guard_free(misses);
