@@ -5,6 +5,8 @@ import shlex
 import signal
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
@@ -13,6 +15,7 @@ from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from interactive_shell import Shell
 from process_trees import COMMANDS, is_held, pids_fixture, python, shell, started  # noqa: F401
 from zkcoord import Client
+from zkcoord.cli import descendants
 from zkcoord_command import (
     SHORT_SESSION,
     SIGNAL_PRINTER,
@@ -103,7 +106,18 @@ def test_an_orphan_is_waited_for_and_killed(sandbox: Sandbox, pids: list[int], s
     assert not is_running(worker)
 
 
-def test_a_loss_kills_a_descendant_that_keeps_starting_groups(sandbox: Sandbox, pids: list[int]) -> None:
+# On a busy host, a list of all processes takes longer than a short one lives.
+SLOW_LISTING = """
+import os, time
+def listdir(path=".", listdir=os.listdir):
+    names = listdir(path)
+    if path == "/proc": time.sleep(0.05)
+    return names
+os.listdir = listdir
+"""
+
+
+def test_a_loss_kills_a_descendant_that_keeps_starting_groups(sandbox, tmp_path, monkeypatch):
     # Each process starts the next in a new group, and ends. The last one closes stdout.
     hops = python(
         "import time\n"
@@ -114,13 +128,23 @@ def test_a_loss_kills_a_descendant_that_keeps_starting_groups(sandbox: Sandbox, 
         "    os.setpgid(0, 0); time.sleep(0.002)\n"
         "print('survived')"
     )
-    # On a busy host, a look at every process takes longer than each of these lives.
-    crowd = "for _ in $(seq 400); do setsid sleep 600 >&- & echo $!; done"
-    pids.extend(map(int, subprocess.check_output(["sh", "-c", crowd]).split()))
+    (tmp_path / "sitecustomize.py").write_text(SLOW_LISTING)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
     running = Running(sandbox, "lock", "/a", "--grace", "0.5", *shell('"$@" & exec sleep 600', hops))
     running.line()
     delete_lock(sandbox)
     assert running.finish()[:2] == (143, "")
+
+
+def test_a_search_finds_a_process_that_starts_meanwhile_but_no_thread(sandbox):
+    search = descendants.processes(os.getsid(0))
+    next(search)
+    child = sandbox.reaped(subprocess.Popen(["sleep", "600"]))
+    with ThreadPoolExecutor(1) as pool:
+        thread = pool.submit(threading.get_native_id).result()
+        found = {each.id for each in search}
+    assert child.pid in found
+    assert thread not in found
 
 
 def test_a_stopped_descendant_is_woken_to_handle_sigterm(sandbox: Sandbox, pids: list[int]) -> None:

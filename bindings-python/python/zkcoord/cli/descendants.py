@@ -15,13 +15,15 @@ import os
 import signal
 import sys
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
 RUN_ID_VARIABLE = "ZKCOORD_RUN_ID"
 # A process that has got SIGKILL or SIGSTOP cannot fork, but that of another user may do so for ever.
 _MAX_ROUNDS = 100
+# Other programs may start processes for ever, so catching up with them needs a limit too.
+_MAX_PASSES = 10
 
 
 class Process(NamedTuple):
@@ -135,14 +137,34 @@ def processes(session: int) -> Iterator[Process]:
     """Yields the processes of a session that ``/proc`` shows, and their ancestors."""
     if not _has_own_proc():
         return
-    # Only these are read, because reading all takes so long on a busy host that a signal would come too late.
-    ids = [int(name) for name in os.listdir("/proc") if name.isdigit() and _session_of(int(name)) == session]
-    listed = set(ids)
-    for process in filter(None, map(_read, ids)):
-        yield process
-        if process.parent not in listed:
-            listed.add(process.parent)
-            ids.append(process.parent)
+    # Only these are read, because reading all takes long on a busy host.
+    read: set[int] = set()
+    for member in _ids_in(session):
+        wanted = member
+        while wanted not in read and (process := _read(wanted)):
+            read.add(wanted)
+            yield process
+            wanted = process.parent
+
+
+def _ids_in(session: int) -> Iterator[int]:
+    """Yields the ids in a session, including those of processes that start while the caller reads the others."""
+    newest = _newest_id()
+    ids: Sequence[int] = [int(name) for name in os.listdir("/proc") if name.isdigit()]
+    for _ in range(_MAX_PASSES):
+        yield from (each for each in ids if _session_of(each) == session)
+        # On a busy host, listing takes longer than a process that keeps forking stays in its group, so a signal would
+        # always come too late. Ids are given out in order, so catching up needs no second listing.
+        ids = range(newest + 1, (newest := _newest_id()) + 1)
+        if not ids:
+            return
+
+
+def _newest_id() -> int:
+    """Returns the id that the kernel has given out last, to a process or a thread."""
+    with suppress(OSError), open("/proc/loadavg", "rb") as load:
+        return int(load.read().split()[-1])
+    return 0
 
 
 def _session_of(process: int) -> int | None:
@@ -153,11 +175,13 @@ def _session_of(process: int) -> int | None:
 
 
 def _read(process: int) -> Process | None:
-    """Returns what ``/proc`` shows of a process, or ``None`` if it has been collected."""
+    """Returns what ``/proc`` shows of a process, or ``None`` if it has been collected or is a thread."""
     # Without pathlib, which is slow to import.
     with suppress(OSError), open(f"/proc/{process}/stat", "rb") as stat:
         # The fields from the third on, see proc_pid_stat(5). The second is a name, which may contain anything.
-        if fields := stat.read().rpartition(b")")[2].split():
+        fields = stat.read().rpartition(b")")[2].split()
+        # A thread has no exit signal.
+        if fields and fields[35] != b"-1":
             return Process(
                 id=process,
                 parent=int(fields[1]),
