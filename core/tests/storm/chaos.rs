@@ -44,6 +44,10 @@ impl Servers {
         (0..NODES).map(on).sum()
     }
 
+    pub(crate) fn cut_all(&self) {
+        self.proxies.iter().for_each(Proxy::cut);
+    }
+
     /// Frees what the proxies have recorded.
     pub(crate) fn forget(&self) {
         self.proxies.iter().for_each(Proxy::clear_frames);

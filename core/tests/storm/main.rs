@@ -57,9 +57,11 @@ fn nothing_is_left_after_a_storm() {
         let calm = Instant::now();
         await_nothing_left(&servers, &clients, &crew);
         servers.forget();
+        let with_old_connections = kept();
+        reconnect(&servers, &clients);
         after.push(kept());
         eprintln!(
-            "part {part}: {} in {:?}; nothing was left {:?} later, {} bytes are kept",
+            "part {part}: {} in {:?}; nothing was left {:?} later, {} bytes are kept ({with_old_connections} before reconnecting)",
             crew.tally(),
             calm - start,
             calm.elapsed(),
@@ -91,6 +93,16 @@ fn rage(servers: &Servers, clients: &[Client], crew: &Arc<Crew>, time: Duration,
         }
     };
     runtime.block_on(async { tokio::time::timeout(CALM, ended).await }).expect("a call never returned");
+}
+
+/// Gives each client a new connection. A connection keeps its buffers at their largest size, and `zookeeper-client` caches up to
+/// 1,000 watched paths in it. That is bounded, but depends on how much of the storm the connection happened to survive.
+fn reconnect(servers: &Servers, clients: &[Client]) {
+    servers.cut_all();
+    for client in clients {
+        client.counter("/counter/0").get().timeout(CALM).wait().unwrap();
+    }
+    servers.forget();
 }
 
 fn await_nothing_left(servers: &Servers, clients: &[Client], crew: &Crew) {
