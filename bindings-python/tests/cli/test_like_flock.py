@@ -25,8 +25,9 @@ PROGRAMS = {
     "ask": 'echo "<<ready>>" > /dev/tty; read -r answer < /dev/tty; say "got $answer"',
     "work": 'echo $$ $PPID > pids; echo "<<working>>" > /dev/tty; : > began; read -r _ < fifo',
     "pager": "stty -icanon < /dev/tty; : > paging; await began; ask; stty icanon < /dev/tty; finish",
-    # Takes the foreground from a command that runs under `later`, as a pager does.
-    "takes": "await started; stty -echo < /dev/tty; : > taken; cat",
+    # Takes the foreground from a command that runs under `later`, as a pager does. Without `exec`, Ctrl-Z could stop
+    # the child inside vfork(), in which its parent cannot stop, so that no prompt would come.
+    "takes": "await started; stty -echo < /dev/tty; : > taken; exec cat",
     "later": ': > started; await taken; exec "$@"',
     "finish": "echo > fifo",
     "confirms": 'trap "sleep 2; say ready; read -r _; exit 130" INT; echo "<<working>>"; '
