@@ -107,6 +107,7 @@ def test_a_guard_whose_block_is_abandoned_is_released_with_a_warning(
 
 @pytest.mark.slow
 @pytest.mark.unix("SIGALRM")
+@pytest.mark.timeout(12 * TIMEOUT)  # the default is shorter than the time that the program is given
 @pytest.mark.parametrize(
     "statement",
     [
