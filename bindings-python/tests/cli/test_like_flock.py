@@ -117,7 +117,7 @@ TABLE = [
     ),
     Row(
         "background pager",
-        "$W work | (await began; ask; finish) & await pids; stopped; fg",
+        "$W work | (await began; ask; finish) & await began; stopped; fg",
         "working, ready, stopped, got yes, $?=0",
         (("stopped", "yes\n"),),
     ),
