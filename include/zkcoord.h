@@ -89,9 +89,9 @@
 #include <stdint.h>
 
 /** The version of this header. zkcoord_version() returns that of the library. */
-#define ZKCOORD_VERSION "0.2.0"
+#define ZKCOORD_VERSION "0.3.0"
 #define ZKCOORD_VERSION_MAJOR 0
-#define ZKCOORD_VERSION_MINOR 2
+#define ZKCOORD_VERSION_MINOR 3
 #define ZKCOORD_VERSION_PATCH 0
 
 /** Marks every function of the library. Define ZKCOORD_STATIC to link the static library on Windows. */
