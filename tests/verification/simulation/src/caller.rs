@@ -165,11 +165,10 @@ impl Caller {
                 let has_stood_by = given.is_none()
                     && what.to_string().contains("asking for a job's turn")
                     && has_passed(CONNECT_TIMEOUT);
-                check!(
-                    ConnectionWasLost,
-                    (tries_once || has_stood_by) && (self.is_closing() || !self.is_calm_since(started)),
-                    "{what}"
-                );
+                let has_cause = self.is_closing()
+                    || !self.is_calm_since(started)
+                    || outages::is_backing_off(&self.plan, self.host, started);
+                check!(ConnectionWasLost, (tries_once || has_stood_by) && has_cause, "{what}");
             }
             ErrorCode::Indeterminate => {
                 let has_vanished =

@@ -85,6 +85,8 @@ checks! {
     // overruns.rs
     ClosedClientKeepsOnlyNodesInUse, SessionEndsAfterItsCode, LostBareMutexYields, ReleaseInventsNoLoss,
     ReleaseReportsAnUnseenLoss,
+    // owners.rs
+    OwnersDoNotShare, HeldLockIsJoined, WaitForItselfIsRefused, ReentryFailsForACause, NestedCallKeepsItsToken,
     // paid_api.rs
     RealCostKeepsTheLimit, NothingIsGrantedInAPause, ReservationSettlesOnce, SettlingFreesTheRest, ExcessCounts,
     PausesCostNoPermits,

@@ -65,12 +65,14 @@ pub fn is_calm(plan: &Plan, host: Option<Host>, since: Millis) -> bool {
             || network::connections_of(host).1 > 1
             || network::server_of(host).is_some_and(is_replaced_leader)
     });
-    // A paused server answers handshakes late. The client takes it for busy, and may pause for longer than a session timeout.
-    let is_backing_off = host.is_some_and(|host| network::connections_of(host).1 == 0)
-        && felt(plan, host, since.saturating_sub(plan.recovery()))
-            .iter()
-            .any(|it| it.kind == Kind::PauseServer);
-    !is_backing_off && felt(plan, host, if has_aftermath { 0 } else { since }).is_empty()
+    felt(plan, host, if has_aftermath { 0 } else { since }).is_empty()
+}
+
+/// Returns whether a host has no connection after the pause of a server. Such a server answers handshakes late, so the client takes it
+/// for busy, and may wait for longer than a session timeout.
+pub fn is_backing_off(plan: &Plan, host: Host, since: Millis) -> bool {
+    let recent = felt(plan, Some(host), since.saturating_sub(plan.recovery()));
+    network::connections_of(host).1 == 0 && recent.iter().any(|it| it.kind == Kind::PauseServer)
 }
 
 /// Returns whether the faults since a time were long enough to outlast a lease, of which 3/8 of the session timeout always remain.

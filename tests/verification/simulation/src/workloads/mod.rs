@@ -17,11 +17,13 @@ mod latch;
 mod limits;
 mod linearizability;
 mod locks;
+mod lost_guards;
 mod many_keys;
 mod miss_guard;
 pub mod nested;
 mod once;
 mod overruns;
+mod owners;
 mod paid_api;
 mod permits;
 mod queues;
@@ -91,6 +93,7 @@ const ALL: &[Choice] = &[
     ("semaphore", |plan| Arc::new(locks::Locks::new(locks::Recipe::Semaphore, plan))),
     ("multi-mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Several, plan))),
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
+    ("owners", |plan| Arc::new(owners::Owners::new(plan))),
     ("call-order", |plan| Arc::new(call_order::Batches::new(plan))),
     ("untold", |_| Arc::new(untold::Untold::new())),
     ("overruns", |plan| Arc::new(overruns::Overruns::new(plan))),

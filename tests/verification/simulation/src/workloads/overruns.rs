@@ -316,7 +316,7 @@ impl Workload for Overruns {
         LATE_JOINS
     }
 
-    fn finish<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, ()> {
-        Box::pin(async {})
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        super::lost_guards::stage(caller).boxed()
     }
 }
