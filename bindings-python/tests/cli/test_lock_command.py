@@ -45,6 +45,14 @@ def test_the_command_gets_the_name_of_a_file_with_credentials(sandbox: Sandbox, 
     assert ran == (0, "7\n", "")
 
 
+def test_a_command_without_the_login_reads_but_creates_no_open_node(sandbox: Sandbox) -> None:
+    login = {"ZKCOORD_AUTH": "digest:owner:s3cret", "ZKCOORD_ACL": "read"}
+    assert run(sandbox, "counter", "/n", "set", "7", **login).code == 0
+    assert run(sandbox, "lock", "/lock", "--", *words("counter", "/n"), **login) == (0, "7\n", "")
+    refused = run(sandbox, "lock", "/lock", "--", *words("counter", "/new", "add"), **login)
+    assert (refused.code, "@FILE" in refused.err, "new" in sandbox.children("")) == (64, True, False)
+
+
 @pytest.mark.parametrize("code", [0, 3, 255])
 def test_it_exits_with_the_exit_code_of_the_command(sandbox: Sandbox, code: int) -> None:
     assert run(sandbox, "lock", "/lock", "--", "sh", "-c", f"exit {code}") == (code, "", "")

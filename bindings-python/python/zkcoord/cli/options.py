@@ -344,17 +344,32 @@ def connect(
     default: float = options.session_timeout / 4 if within == 0 else CONNECT_TIMEOUT
     limit = default if given is None else given
     open_client: Callable[..., Client] = zkcoord.connect if create_chroot else diagnostics.connect_to_inspect
+    auth, sasl = credentials.auth(options), credentials.sasl(options)
     return open_client(
         hosts(options),
         session_timeout=options.session_timeout,
         connect_timeout=min(limit, within) if within else limit,
         identity=options.identity,
-        auth=credentials.auth(options),
-        sasl=credentials.sasl(options),
+        auth=auth,
+        sasl=sasl,
         tls=tls(options),
-        acl=options.acl or os.environ.get("ZKCOORD_ACL", "").strip() or (None if writes else "open"),
+        acl=options.acl or _default_acl(has_login=bool(auth or sasl or options.tls_cert), writes=writes),
         wait=wait,
     )
+
+
+def _default_acl(*, has_login: bool, writes: bool) -> str | None:
+    """Returns the ACL of the environment, which the command of ``zkcoord lock`` inherits without the password."""
+    acl = os.environ.get("ZKCOORD_ACL", "").strip()
+    if has_login or acl not in ("creator", "read"):
+        return acl or (None if writes else "open")
+    if writes:
+        # Dropping the ACL would create nodes that anyone can change.
+        raise zkcoord.InvalidArgument(
+            f"ZKCOORD_ACL={acl}: needs a login; pass --auth, --sasl or --tls-cert, or --acl open. The command of "
+            "lock, once or elect inherits ZKCOORD_AUTH and ZKCOORD_SASL only in the form @FILE"
+        )
+    return "open"
 
 
 @contextmanager
