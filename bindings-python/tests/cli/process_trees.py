@@ -5,8 +5,10 @@ import signal
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
+from itertools import takewhile
 
 import pytest
+from conftest import Sandbox
 from zkcoord import Client
 from zkcoord_command import SIGNAL_PRINTER, Running, is_running
 
@@ -22,6 +24,12 @@ def python(program: str) -> list[str]:
     return [sys.executable, "-u", "-c", f"import ctypes, os, signal, threading\n{program}"]
 
 
+# Runs its arguments in a new process group. Unlike timeout(1), it passes no signal on, so each is zkcoord's.
+NEW_GROUP = python("import sys; os.setpgid(0, 0); os.execvp(sys.argv[1], sys.argv[1:])")
+# Runs its arguments under a second zkcoord.
+NESTED = [sys.executable, "-m", "zkcoord", "lock", "-q", "/b", "--"]
+
+
 @pytest.fixture(name="pids")
 def pids_fixture() -> Iterator[list[int]]:
     """Processes to kill if the test leaves them."""
@@ -35,6 +43,16 @@ def pids_fixture() -> Iterator[list[int]]:
 def started(running: Running, pids: list[int]) -> int:
     pids.append(int(running.line()))
     return pids[-1]
+
+
+def signals_so_far(running: Running, printer: int) -> list[str]:
+    """Returns the signals that a `SIGNAL_PRINTER` has got and that the test has not read."""
+    os.kill(printer, signal.SIGWINCH)  # the last in the order of delivery
+    return list(takewhile(lambda line: line != "SIGWINCH", iter(running.line, "")))
+
+
+def delete_lock(sandbox: Sandbox) -> None:
+    sandbox.observer.delete(f"{sandbox.root}/a/{sandbox.children('/a')[0]}")
 
 
 def is_held(client: Client) -> bool:

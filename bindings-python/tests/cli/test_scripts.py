@@ -7,9 +7,9 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from conftest import TIMEOUT, Sandbox, eventually
+from conftest import REFUSING, TIMEOUT, Sandbox, eventually
 from zkcoord import Client
-from zkcoord_command import Running, await_end, environment, run, state, words
+from zkcoord_command import Running, await_end, call, environment, run, state, words
 
 pytestmark = [pytest.mark.slow, pytest.mark.unix("supervising a command")]
 
@@ -70,3 +70,10 @@ def test_the_first_process_of_a_container_collects_orphans_while_it_waits(
         os.kill(orphan, signal.SIGKILL)
         assert eventually(lambda: state(orphan) is None)
     assert process.wait(TIMEOUT) == 7
+
+
+def test_a_missing_shell_is_named_before_the_lock_is_requested(monkeypatch: pytest.MonkeyPatch) -> None:
+    access = os.access
+    monkeypatch.setattr(os, "access", lambda path, mode: path != "/bin/sh" and access(path, mode))
+    ran = call(None, "lock", "--hosts", REFUSING, "/lock", "--", "true")
+    assert (ran.code, "needs /bin/sh" in ran.err) == (69, True)

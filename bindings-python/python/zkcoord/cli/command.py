@@ -16,6 +16,7 @@ from zkcoord.guard import Guard
 # It names signals that Windows lacks.
 if sys.platform != "win32":
     from zkcoord.cli.supervision import Ended, Supervisor
+    from zkcoord.cli.watchdog import check_shell
 
 
 def add_options(parser: options.Parser) -> None:
@@ -53,6 +54,7 @@ def check(given: argparse.Namespace) -> None:
         raise Unsupported("running a command needs signals and process groups, which Windows lacks; use WSL")
     if not hasattr(os, "waitid"):
         raise Unsupported("running a command needs os.waitid, which macOS has from Python 3.13 on")
+    check_shell()
     program.check(given.command[0])
 
 

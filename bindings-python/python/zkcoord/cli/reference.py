@@ -17,8 +17,11 @@ The command of lock, once and elect inherits all open files, and gets the
 fencing token in ZKCOORD_TOKEN and the path in ZKCOORD_LOCK. ZKCOORD_RUN_ID is
 a random value by which zkcoord recognizes its descendants. ZKCOORD_AUTH,
 ZKCOORD_SASL and ZKCOORD_TLS_KEY_PASSWORD are removed if they might contain a
-password, so use @FILE if the command itself calls zkcoord. A script without
-#! runs in /bin/sh.
+password, so use @FILE if the command itself calls zkcoord. Without a login,
+such a call ignores ZKCOORD_ACL if it only reads, and is refused if it writes.
+
+A script without #! runs in /bin/sh. zkcoord needs that shell for any command,
+and exits with 69 if it is missing.
 
 Every user of a machine can see a process's arguments, so pass secrets in a
 file or a variable. A secret is a single line, spaces included. Blank lines,
@@ -36,8 +39,10 @@ The command runs in its own process group, in the foreground if zkcoord was.
 Beside a pager, or after & in a script, it gets the foreground only when it
 reads or configures the terminal.
 
-- SIGINT, SIGTERM, SIGQUIT, SIGTSTP and SIGCONT are forwarded to the group, as
-  are a terminal's SIGHUP and SIGWINCH.
+- SIGTERM is forwarded to the command alone, so that a service can stop its
+  own workers. Outside Linux, the whole group gets it.
+- SIGINT, SIGQUIT, SIGTSTP and SIGCONT are forwarded to the group, as are a
+  terminal's SIGHUP and SIGWINCH.
 - Otherwise SIGHUP, SIGUSR1, SIGUSR2, SIGALRM and SIGWINCH are forwarded to the
   command alone, so that a service can reload without losing its workers. If
   the command ends because of the signal, the group gets it too.
@@ -53,11 +58,26 @@ reads or configures the terminal.
   lock at risk.
 - If zkcoord is killed, so is the group.
 
+On Linux, a forwarded SIGTERM, SIGINT or SIGQUIT reaches the other processes
+in two ways, and each process at most once:
+
+- The children of a shell get it with the shell, which would not pass it on.
+- Once the command has ended, any other process gets it when its parent is
+  gone. So a program that waits for children that it never tells runs on, under
+  the lock.
+
+Ctrl-C spreads in the same ways if the command fails because of it.
+
 On Linux, the command's descendants in other process groups, such as a program
-under timeout(1), are terminated, killed and suspended with the group. They get
-a forwarded SIGINT, SIGTERM or SIGQUIT at once. Ctrl-C, SIGHUP, SIGUSR1,
+under timeout(1), are killed and suspended with the group. SIGHUP, SIGUSR1,
 SIGUSR2 and SIGALRM reach them only if the command ends because of the signal,
-or has already ended. A daemon that has called setsid is left alone.
+or has already ended.
+
+Another session counts among the descendants if its leader is the child of one
+when a signal arrives or the lock is lost, as under su -c or sudo. It goes on
+counting after that. Any other session is a daemon's, and is left alone. To
+start a daemon, use setsid -f, or let its parent exit as tmux and pg_ctl do.
+Ctrl-C also stops a daemon that has detached in the last fifth of a second.
 
 After a signal or a loss, zkcoord keeps the lock until the whole group and
 those descendants have exited, because a shell can die while its children keep
@@ -86,8 +106,8 @@ Send the token with every write, because three cases are not covered:
 
 - If zkcoord itself is suspended, by SIGSTOP or a sleeping machine, it cannot
   act until it resumes.
-- A process that calls setsid is neither signalled nor waited for. Outside
-  Linux, nor is one that leaves the group, as timeout does in a script. On
+- A daemon is neither signalled nor waited for. Outside Linux, nor is any
+  process that leaves the group, as under su -c, or timeout in a script. On
   Linux, an orphan in another group that has dropped ZKCOORD_RUN_ID is missed
   if zkcoord is killed, or has inherited child processes through exec.
 - Another user's process, under sudo for example, is waited for but cannot be

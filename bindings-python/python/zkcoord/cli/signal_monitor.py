@@ -12,9 +12,13 @@ from contextlib import suppress
 
 # Added to the number of a SIGINT or SIGQUIT that came from a process instead of a key. macOS does not name the sender.
 FROM_PROCESS = 128
+# The answer to a request, among the numbers of signals. It follows all signals that came before the request.
+ANSWER = 0
 
-# Its stdin is a socket. It writes a byte for each signal, joins each group that it reads, and exits at end of file.
-# The signals of keys stay blocked and are polled, because a handler in Python does not learn the sender.
+# Its stdin is a socket. It writes a byte for each signal, answers each request, and exits at end of file. A request is
+# a group to join, or 0.
+# The signals of keys stay blocked and are polled, because a handler in Python does not learn the sender. On Linux, a
+# signalfd ends the wait at once, so that a key is reported before the command's cleanup has got far.
 _PROGRAM = f"""# zkcoord-signal-monitor
 import os, select, signal, sys
 os.set_blocking(0, False)
@@ -24,19 +28,24 @@ keys = numbers.intersection([signal.SIGINT, signal.SIGQUIT])
 for number in numbers:
     signal.signal(number, lambda *_: None)
 signal.pthread_sigmask(signal.SIG_UNBLOCK, numbers - keys)
+files = [0]
 while True:
-    readable, _, _ = select.select([0], [], [], 0.1)
+    readable, _, _ = select.select(files, [], [], 0.1)
     for number in keys & signal.sigpending():
         if not hasattr(signal, "sigwaitinfo"):
             signal.sigwait([number])
         elif signal.sigwaitinfo([number]).si_pid:
             number += {FROM_PROCESS}
         os.write(0, bytes([number]))
-    if readable:
+    if 0 in readable:
         if not (group := os.read(0, 32)):
             break
-        os.setpgid(0, int(group))
-        os.write(0, bytes(1))
+        os.setpgid(0, int(group) or os.getpgrp())
+        os.write(0, bytes([{ANSWER}]))
+        if sys.platform == "linux" and files == [0]:
+            import ctypes
+            mask = (ctypes.c_ulong * 32)(sum(1 << key - 1 for key in keys))
+            files.append(max(0, ctypes.CDLL(None).signalfd(-1, mask, 0)))
 """
 
 
@@ -73,6 +82,12 @@ class SignalMonitor:
             self.socket.send(b"%d" % os.getpgrp(), getattr(socket, "MSG_NOSIGNAL", 0))
             while any(self.socket.recv(1)):
                 pass  # a signal to its previous group
+
+    def request_answer(self) -> None:
+        """Asks for an :data:`ANSWER`, without waiting for it."""
+        if self.socket is not None:
+            with suppress(ConnectionError):  # it was killed
+                self.socket.send(b"0", getattr(socket, "MSG_NOSIGNAL", 0))
 
     def group(self) -> int:
         """Returns the helper's process group."""

@@ -1,0 +1,95 @@
+"""A request to stop reaches each process once, and leaves a service to stop its own workers."""
+
+import os
+import signal
+import sys
+
+import pytest
+from conftest import TIMEOUT, Sandbox
+from process_trees import (  # noqa: F401
+    COMMANDS,
+    NESTED,
+    NEW_GROUP,
+    delete_lock,
+    is_held,
+    pids_fixture,
+    python,
+    shell,
+    signals_so_far,
+    started,
+)
+from zkcoord import Client
+from zkcoord_command import SIGNAL_PRINTER, Running
+
+pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
+
+# Runs its arguments as a worker, which it never tells to stop. It exits at SIGUSR2.
+SERVICE = python(
+    "import subprocess, sys\n"
+    "numbers = [signal.SIGINT, signal.SIGTERM, signal.SIGUSR2]\n"
+    "signal.pthread_sigmask(signal.SIG_BLOCK, numbers)\n"
+    "print(os.getpid())\n"
+    "subprocess.Popen(sys.argv[1:])\n"
+    "while (number := signal.sigwait(numbers)) != signal.SIGUSR2: os.write(1, b'draining\\n')"
+)
+SCRIPT = ["sh", "-c", '"$@"; :', "sh"]
+
+
+@pytest.mark.parametrize(
+    ("command", "service", "name"),
+    [
+        *((command, SERVICE, "SIGTERM") for command in COMMANDS),
+        (COMMANDS[1], [*SCRIPT, *SERVICE], "SIGTERM"),
+        (COMMANDS[1], [*SERVICE, *NEW_GROUP], "SIGTERM"),
+        (COMMANDS[0], [*SERVICE, *NEW_GROUP], "SIGINT"),
+    ],
+    ids=["lock", "elect", "once", "in a script", "worker in another group", "SIGINT"],
+)
+def test_a_worker_gets_the_signal_only_once_its_service_has_ended(
+    sandbox: Sandbox, client: Client, pids: list[int], command: list[str], service: list[str], name: str
+) -> None:
+    running = Running(sandbox, *command, "--json", "--", *service, *SIGNAL_PRINTER)
+    master, worker = started(running, pids), started(running, pids)
+    running.signal(signal.Signals[name])
+    assert running.line() == "draining"
+    if service[0] == "sh":
+        running.await_event("outlived")
+    assert signals_so_far(running, worker) == []
+    os.kill(master, signal.SIGUSR2)
+    assert running.line() == name
+    if service[0] != "sh":
+        running.await_event("outlived")
+    assert (signals_so_far(running, worker), is_held(client)) == ([], True)
+    os.kill(worker, signal.SIGKILL)
+    running.process.wait(TIMEOUT)
+
+
+@pytest.mark.parametrize("name", ["SIGTERM", "SIGINT"])
+def test_a_nested_command_gets_each_signal_once(sandbox: Sandbox, pids: list[int], name: str) -> None:
+    # The script ends at once, so the event comes a second after any signal that is too many.
+    script = 'trap "exit 1" INT TERM; env --default-signal "$@" & wait'
+    running = Running(sandbox, "lock", "/a", "--json", *shell(script, [*NESTED, *SIGNAL_PRINTER]))
+    worker = started(running, pids)
+    running.signal(signal.Signals[name])
+    running.await_event("outlived")
+    assert signals_so_far(running, worker) == [name]
+    running.signal(signal.Signals[name])
+    assert running.line() == name
+
+
+@pytest.mark.parametrize("name", ["sh", "bash"])
+def test_a_script_with_a_trap_stops_and_cleans_up(sandbox: Sandbox, name: str) -> None:
+    step = "sh -c 'echo began; exec sleep 600'"
+    script = f"trap 'sleep 0.3 && echo cleaned; exit 3' TERM; ({step}; :); echo went on"
+    running = Running(sandbox, "lock", "/a", "--", *SCRIPT, name, "-c", script)
+    assert running.line() == "began"
+    running.signal(signal.SIGTERM)
+    assert running.finish()[:2] == (143, "cleaned\n")
+
+
+def test_a_loss_signals_the_workers_at_once(sandbox: Sandbox, pids: list[int]) -> None:
+    running = Running(sandbox, "lock", "/a", "--", *SERVICE, *SIGNAL_PRINTER)
+    started(running, pids)
+    started(running, pids)
+    delete_lock(sandbox)
+    assert {running.line(), running.line()} == {"draining", "SIGTERM"}
