@@ -122,6 +122,20 @@ def test_systemd_accepts_the_units(programs: Path) -> None:
         prints(shlex.split(settings["Service"]["ExecStart"]), output)
 
 
+@pytest.mark.parametrize(("unit", "program"), [("report", "make-report"), ("scheduler", "scheduler")])
+def test_stopping_a_unit_is_no_failure(programs: Path, unit: str, program: str) -> None:
+    settings = configparser.ConfigParser()
+    settings.read_string(recipe("ini", f"# {unit}.service\n").replace(PROGRAMS, f"{programs}/"))
+    service = settings["Service"]
+    (programs / program).write_text("#!/bin/sh\necho began; exec sleep 600\n")
+    with subprocess.Popen(shlex.split(service["ExecStart"]), stdout=subprocess.PIPE) as main:
+        assert main.stdout is not None
+        main.stdout.readline()
+        main.terminate()
+    assert service["KillMode"] == "mixed", "otherwise systemd signals the command too"
+    assert str(main.returncode) in service["SuccessExitStatus"].split()
+
+
 def test_kubernetes_accepts_the_cron_job(programs: Path, client: Client) -> None:
     import kubernetes_validate
     import yaml
