@@ -8,9 +8,9 @@ from datetime import timedelta
 from zkcoord import _arguments
 from zkcoord._arguments.acquire_options import checked
 from zkcoord._blocking.lock import Lock
-from zkcoord._blocking.reentry import admit, held_for_another_request
 from zkcoord._operations.locks import MutexOperations
 from zkcoord._runtime.owner import current_greenlet
+from zkcoord._runtime.reentry import grant_of, held_for_another_request
 from zkcoord.contender import Queue
 from zkcoord.guard import Guard
 
@@ -77,7 +77,7 @@ class Mutex(MutexOperations, Lock):
         guard = self._acquire(
             given, limit, lambda options: self._for_call().acquire(limit, options, current_greenlet())
         )
-        if self._subject[0] == "reentrant_mutex" and not admit(guard, self._subject):
+        if not self._admit(guard):
             raise held_for_another_request(self._subject)
         return guard
 
@@ -101,9 +101,7 @@ class Mutex(MutexOperations, Lock):
         guard = self._try_acquire(
             self._for_call().try_acquire(_arguments.timeout(timeout), current_greenlet())
         )
-        if guard is not None and self._subject[0] == "reentrant_mutex" and not admit(guard, self._subject):
-            return None
-        return guard
+        return guard if guard is not None and self._admit(guard) else None
 
     def inspect(self, timeout: float | timedelta | None = None) -> Queue:
         """Returns the holders and waiters of the lock, in order. Two round trips.
@@ -128,6 +126,16 @@ class Mutex(MutexOperations, Lock):
                 print(contender.role, contender.identity, contender.waiting_since)
         """
         return self._inspect(timeout).wait()
+
+    def _admit(self, guard: Guard) -> bool:
+        """Releases a new guard and returns ``False`` if this thread holds its reentrant mutex for another request."""
+        if self._subject[0] != "reentrant_mutex":
+            return True
+        guard._grant = grant_of(self._client, self._subject, guard.token)
+        if guard._grant is None:
+            guard.release()
+            return False
+        return True
 
     def _is_reentrant(self) -> bool:
         return self._subject[0] != "mutex"

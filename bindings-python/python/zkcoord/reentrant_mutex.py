@@ -18,12 +18,15 @@ class ReentrantMutex(Mutex):
     requests with FastAPI ``def`` dependencies. While one of them holds the lock, the others get
     :class:`~zkcoord.WouldDeadlock`: use :mod:`zkcoord.aio` there. Towards all other clients it is an ordinary mutex.
 
+    A call counts as nested only in the :mod:`contextvars` context that acquired the lock, or in a later copy of it.
+
     Never hold it across calls of ``asyncio.to_thread``, or between the jobs of a ``ThreadPoolExecutor``. The next job
     on that thread would look like recursion, and share the lock. In asyncio, a child task is another owner;
     ``asyncio.gather`` creates such tasks, and so does ``asyncio.wait_for`` before Python 3.12.
 
     If you hand guards to other threads, use a plain mutex. A reentrant mutex would let the thread that acquired it in
-    again while the other thread is still working.
+    again while the other thread is still working. If it has, the other thread's release logs an error and raises
+    :class:`~zkcoord.InvalidArgument`.
 
     Example::
 

@@ -17,8 +17,8 @@ These files decide an outcome:
 
 This decides only a message, unless the program turns warnings into errors:
 
-- ``stack.py``: the line that a warning names, and whether a dropped guard or a re-entry gets one. It assumes that a
-  frame keeps its ``id()`` while it runs, and that ``__del__`` has no calling frame once the program has ended.
+- ``stack.py``: the line that a warning names, and whether a dropped guard gets one. It assumes that ``__del__`` has
+  no calling frame once the program has ended.
 
 These decide neither an outcome nor a warning:
 
