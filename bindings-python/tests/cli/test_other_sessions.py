@@ -4,6 +4,7 @@ import os
 import shlex
 import shutil
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Iterator
@@ -98,10 +99,11 @@ def test_a_session_is_suspended_with_zkcoord(sandbox: Sandbox, pids: list[int]) 
 
 
 def test_a_step_under_su_ends_with_the_lock(sandbox: Sandbox, pids: list[int]) -> None:
-    if os.geteuid() != 0 or not shutil.which("su"):
+    as_nobody = ["su", "-s", "/bin/sh", "nobody", "-c"]  # for root, su starts no session
+    if os.geteuid() != 0 or not shutil.which("su") or subprocess.call([*as_nobody, ":"], timeout=TIMEOUT):
         pytest.skip("needs root and su")
     script = "sh -c 'echo $$; exec sleep 600'; :"
-    running = Running(sandbox, "lock", "/a", "--grace", "0.2", "--", "su", "-s", "/bin/sh", "-c", script)
+    running = Running(sandbox, "lock", "/a", "--grace", "0.2", "--", *as_nobody, script)
     step = started(running, pids)
     delete_lock(sandbox)
     running.process.wait(TIMEOUT)

@@ -26,7 +26,7 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reas
 # Runs its arguments as a worker, which it never tells to stop. It exits at SIGUSR2.
 SERVICE = python(
     "import subprocess, sys\n"
-    "numbers = [signal.SIGINT, signal.SIGTERM, signal.SIGUSR2]\n"
+    "numbers = [signal.SIGINT, signal.SIGTERM, signal.SIGUSR2, signal.SIGWINCH]\n"
     "signal.pthread_sigmask(signal.SIG_BLOCK, numbers)\n"
     "print(os.getpid())\n"
     "subprocess.Popen(sys.argv[1:])\n"
@@ -54,6 +54,9 @@ def test_a_worker_gets_the_signal_only_once_its_service_has_ended(
     assert running.line() == "draining"
     if service[0] == "sh":
         running.await_event("outlived")
+    else:
+        running.signal(signal.SIGWINCH)  # forwarded once zkcoord is done with the first signal
+        assert running.line() == "draining"
     assert signals_so_far(running, worker) == []
     os.kill(master, signal.SIGUSR2)
     assert running.line() == name
