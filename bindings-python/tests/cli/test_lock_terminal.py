@@ -108,6 +108,23 @@ def test_the_command_gets_ctrl_c_once(sandbox: Sandbox, terminals: list[Terminal
     assert "SIGINT" not in terminal.await_text(r"(?s)(.*)SIGUSR1")[1]
 
 
+@pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
+def test_a_daemon_that_starts_after_ctrl_c_is_left_alone(sandbox: Sandbox, terminals: list[Terminal]) -> None:
+    script = """trap 'sleep 0.5; setsid -f "$@"; exit 1' INT; echo began; while :; do sleep 0.02; done"""
+    terminal = Terminal(sandbox, "lock", "/lock", "--", "sh", "-c", script, "sh", *SIGNAL_PRINTER)
+    terminals.append(terminal)
+    terminal.await_text("began")
+    # On a busy host, zkcoord can learn of the key that late.
+    terminal.process.send_signal(signal.SIGSTOP)
+    terminal.press("\x03")
+    daemon = int(terminal.await_text(r"(\d+)\r\n")[1])
+    try:
+        terminal.process.send_signal(signal.SIGCONT)
+        assert terminal.process.wait(TIMEOUT) == 1
+    finally:
+        os.kill(daemon, signal.SIGKILL)
+
+
 def test_ctrl_z_stops_zkcoord_and_its_command(sandbox: Sandbox, terminals: list[Terminal]) -> None:
     terminal = Terminal(sandbox, "lock", "/lock", "--", *SIGNAL_PRINTER)
     terminals.append(terminal)

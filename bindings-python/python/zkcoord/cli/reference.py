@@ -77,7 +77,8 @@ Another session counts among the descendants if its leader is the child of one
 when a signal arrives or the lock is lost, as under su -c or sudo. It goes on
 counting after that. Any other session is a daemon's, and is left alone. To
 start a daemon, use setsid -f, or let its parent exit as tmux and pg_ctl do.
-Ctrl-C also stops a daemon that has detached in the last fifth of a second.
+Ctrl-C also stops a daemon that detaches up to a fifth of a second before the
+key, or on a busy host within milliseconds after it.
 
 After a signal or a loss, zkcoord keeps the lock until the whole group and
 those descendants have exited, because a shell can die while its children keep

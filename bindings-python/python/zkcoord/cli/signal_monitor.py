@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 import socket
 import subprocess
@@ -16,7 +17,7 @@ FROM_PROCESS = 128
 ANSWER = 0
 
 # Its stdin is a socket. It writes a byte for each signal, answers each request, and exits at end of file. A request is
-# a group to join, or 0.
+# a group to join, or 0. On Linux, digits after the byte of a key name the newest process.
 # The signals of keys stay blocked and are polled, because a handler in Python does not learn the sender. On Linux, a
 # signalfd ends the wait at once, so that a key is reported before the command's cleanup has got far.
 _PROGRAM = f"""# zkcoord-signal-monitor
@@ -28,15 +29,22 @@ keys = numbers.intersection([signal.SIGINT, signal.SIGQUIT])
 for number in numbers:
     signal.signal(number, lambda *_: None)
 signal.pthread_sigmask(signal.SIG_UNBLOCK, numbers - keys)
+def newest():
+    try:
+        return os.pread(load, 256, 0).split()[-1]
+    except (OSError, IndexError):
+        return b""
+load = os.open("/proc/loadavg", os.O_RDONLY) if os.access("/proc/loadavg", os.R_OK) else -1
 files = [0]
 while True:
     readable, _, _ = select.select(files, [], [], 0.1)
+    digits = newest()
     for number in keys & signal.sigpending():
         if not hasattr(signal, "sigwaitinfo"):
             signal.sigwait([number])
         elif signal.sigwaitinfo([number]).si_pid:
             number += {FROM_PROCESS}
-        os.write(0, bytes([number]))
+        os.write(0, bytes([number]) + digits)
     if 0 in readable:
         if not (group := os.read(0, 32)):
             break
@@ -54,6 +62,7 @@ class SignalMonitor:
 
     Attributes:
         socket: Becomes readable when there are signals to :meth:`read`. ``None`` once the helper has exited.
+        newest_at_key: The id of the host's newest process when the helper got the last key, if it is known.
     """
 
     def __init__(self, numbers: Iterable[int]) -> None:
@@ -74,6 +83,7 @@ class SignalMonitor:
             theirs.close()
             signal.pthread_sigmask(signal.SIG_SETMASK, mask)
         self.socket: socket.socket | None = ours
+        self.newest_at_key: int | None = None
 
     def join_own_group(self) -> None:
         """Moves the helper into the caller's group, and waits until it is there."""
@@ -95,15 +105,17 @@ class SignalMonitor:
 
     def read(self) -> set[int]:
         """Returns the signals since the last call, without waiting."""
-        numbers: set[int] = set()
+        data = b""
         if self.socket is not None:
             with suppress(BlockingIOError):
                 with suppress(ConnectionError):
                     while received := self.socket.recv(256, socket.MSG_DONTWAIT):
-                        numbers.update(received)
+                        data += received
                 self.socket.close()
                 self.socket = None
-        return numbers
+        if ids := re.findall(rb"\d+", data):
+            self.newest_at_key = int(ids[-1])
+        return set(re.sub(rb"\d", b"", data))
 
     def stop(self) -> set[int]:
         """Ends the helper, and returns all signals that have not been read."""
