@@ -55,8 +55,12 @@ impl Instruments {
     pub(crate) fn end_hold(&self, loss: Option<Reason>, took: Duration) {
         let end = if loss.is_some() { End::Lost } else { End::Released };
         self.counts.holds[end as usize].record(took);
-        loss.inspect(|reason| increment(&self.counts.losses[*reason as usize]));
+        loss.inspect(|reason| self.count_loss(*reason));
         self.counts.held.fetch_sub(1, Ordering::Relaxed);
+    }
+
+    pub(crate) fn count_loss(&self, reason: Reason) {
+        increment(&self.counts.losses[reason as usize]);
     }
 
     pub(crate) fn count_change<T>(&self, outcome: &Result<T>) {

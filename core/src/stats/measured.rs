@@ -141,6 +141,10 @@ impl Drop for Wait {
 }
 
 impl Held {
+    pub(crate) fn instruments(&self) -> &Arc<Instruments> {
+        &self.instruments
+    }
+
     /// Notes that a job has started under the lock.
     pub(crate) fn start_run(&mut self) {
         self.is_running = true;

@@ -25,6 +25,16 @@ fn release(guard: &Guard) -> zkcoord::Result<()> {
     guard.release().timeout(TIMEOUT).wait()
 }
 
+fn losses(client: &Client) -> u64 {
+    let metrics = client.metrics().unwrap().metrics;
+    metrics
+        .iter()
+        .filter(|metric| metric.name == "zkcoord.lock.losses")
+        .flat_map(|metric| &metric.series)
+        .map(|it| it.value)
+        .sum()
+}
+
 fn assert_reported_once(guards: &[Guard], cause: &str) {
     for guard in guards {
         let error = release(guard).expect_err(guard.node());
@@ -36,12 +46,44 @@ fn assert_reported_once(guards: &[Guard], cause: &str) {
 #[test]
 fn a_deleted_node_is_reported() {
     let sandbox = Sandbox::new();
-    let guards = acquire_all(&sandbox.client(), "/locks");
+    let client = sandbox.client();
+    let guards = acquire_all(&client, "/locks");
     for guard in &guards {
         let (node, _) = guard.tokens().unwrap().pop().unwrap();
         sandbox.observer.delete(&sandbox.path(&node)).unwrap();
     }
     assert_reported_once(&guards, "deleted");
+    assert_eq!(losses(&client), guards.len() as u64);
+}
+
+#[test]
+fn a_deleted_node_is_counted_after_a_drop_and_while_it_lingers() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let (plain, lingering) = (client.mutex("/plain"), client.mutex("/lingering").linger(TIMEOUT));
+    // The last one is a lock whose linger has begun before.
+    for (mutex, earlier_uses, expected) in [(&plain, 0, 1), (&lingering, 0, 2), (&lingering, 1, 3)] {
+        (0..earlier_uses).for_each(|_| drop(granted(&mut mutex.acquire())));
+        let guard = granted(&mut mutex.acquire());
+        sandbox.observer.delete(&sandbox.path(guard.node())).unwrap();
+        drop(guard);
+        assert!(eventually(TIMEOUT, || losses(&client) == expected), "{}, not {expected}", losses(&client));
+    }
+}
+
+#[test]
+fn an_expiry_that_is_found_after_the_release_is_counted() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.short_client_through(&proxy);
+    let guard = granted(&mut client.mutex("/lock").acquire());
+    proxy.refuse(true);
+    proxy.cut();
+    sandbox.await_children("/lock", 0);
+    release(&guard).unwrap();
+    assert_eq!(losses(&client), 0);
+    proxy.refuse(false);
+    assert!(eventually(TIMEOUT, || losses(&client) == 1));
 }
 
 #[test]
@@ -70,6 +112,7 @@ fn an_expiry_is_reported_unless_a_check_or_a_listener_has_done_so() {
     assert!(checked.iter().all(|guard| !guard.is_held()));
     assert_reported_once(&unaware, "session");
     checked.iter().chain(&listened).for_each(|guard| release(guard).unwrap());
+    assert_eq!(losses(&client), 3 * LOCKS.len() as u64);
 }
 
 #[test]
@@ -105,4 +148,5 @@ fn a_close_is_not_reported() {
     let guards = acquire_all(&client, "/locks");
     client.close().timeout(TIMEOUT).wait().unwrap();
     guards.iter().for_each(|guard| release(guard).unwrap());
+    assert_eq!(losses(&client), 0);
 }

@@ -18,7 +18,7 @@ use crate::locks::held::unseen_loss::UnseenLoss;
 use crate::op::deadline::ZERO_TIMEOUT_WAIT;
 use crate::op::{Answer, Op, answered};
 use crate::runtime::ProcessBound;
-use crate::session::TrackedNode;
+use crate::session::{Loss, TrackedNode};
 use crate::util::few::Few;
 
 /// How long a release waits to learn whether its session has expired. A process that was paused learns that at once.
@@ -115,17 +115,24 @@ fn end_holds(
     }
     match unaware.first() {
         Some(node) if node.session().may_have_expired() => {
-            let _background = delete(context, unused);
-            Ok(Some(ask_servers(context, node.clone(), doubt_wait)))
+            let deletion = delete_and_report(context, unused, true);
+            Ok(Some(ask_servers(context, node.clone(), doubt_wait, deletion)))
         }
         _ => Ok(delete_and_report(context, unused, !unaware.is_empty())),
     }
 }
 
 /// Answers with `LOCK_LOST` if the servers say within `wait` that the session of `node` has expired.
-fn ask_servers(context: &Context, node: Arc<HeldNode>, wait: Duration) -> Answer<()> {
+fn ask_servers(
+    context: &Context,
+    node: Arc<HeldNode>,
+    wait: Duration,
+    deletion: Option<Answer<()>>,
+) -> Answer<()> {
     let (sender, answer) = oneshot::channel();
     context.spawn(async move {
+        // Keep the deletion's answer, so that the deletion does not warn of the expiry too.
+        let _deletion = deletion;
         let mut asking =
             pin!(async { node.session().confirm().await.err().and_then(|_| node.certain_loss()) });
         match timeout(wait, &mut asking).await {
@@ -215,5 +222,10 @@ fn delete_and_report(
 
 /// Deletes a node. Returns its loss if it was already gone, and the program `is_unaware` of that.
 async fn delete_node(node: &Arc<HeldNode>, is_unaware: bool) -> Result<Option<UnseenLoss>> {
-    Ok(node.delete().await?.filter(|_| is_unaware).map(|loss| node.unseen(loss)))
+    let loss = node.delete().await?.filter(|_| is_unaware);
+    // Record a deletion here, because the release may have returned long ago. An expiry may have come after it, and be no loss.
+    if loss == Some(Loss::NodeDeleted) {
+        node.record_late_loss(Loss::NodeDeleted);
+    }
+    Ok(loss.map(|loss| node.unseen(loss)))
 }

@@ -22,7 +22,7 @@ use crate::locks::queue::node_name::ContenderName;
 use crate::locks::queue::without_lookalikes;
 use crate::op::Deadline;
 use crate::runtime::guarded;
-use crate::session::{Loss, REVOCATIONS, TrackedNode, WatchEvent};
+use crate::session::{Fault, Loss, REVOCATIONS, Refusal, TrackedNode, WatchEvent};
 use crate::util::time::Instant;
 
 /// The lingering state of a local queue. It is reset for each new node.
@@ -59,7 +59,9 @@ impl LocalQueue {
             return false;
         }
         state.client = None;
-        let until = Instant::now() + time;
+        let now = Instant::now();
+        held_node.note_idle(now);
+        let until = now + time;
         state.linger.idle_until = Some(until);
         if state.linger.next_check.is_none_or(|next_check| until < next_check) {
             state.linger.next_check = Some(until);
@@ -113,6 +115,9 @@ impl LocalQueue {
     async fn until_contended(&self, held_node: &Arc<HeldNode>) {
         let Some(link) = held_node.session().linked_now() else { return };
         let (own, others) = join(link.watch(held_node.node()), link.watch_children(self.path.as_str())).await;
+        if matches!(own, Err(Fault::Refused(Refusal::NoNode))) {
+            return held_node.give_up(Loss::NodeDeleted);
+        }
         let (Ok((data, mut own)), Ok((names, mut others))) = (own, others) else { return };
         let Ok(names) = without_lookalikes(&link, self.path.as_str(), names).await else { return };
         let contenders = names.iter().filter(|name| ContenderName::parse(name).is_some());

@@ -20,13 +20,13 @@ impl HeldNode {
 
     /// Logs the loss, once for each node.
     ///
-    /// The holds call this, even if they are released before the report arrives. So nothing is logged for a lock that merely
-    /// lingers in the client (`handoff/linger.rs`), which has no hold.
+    /// The holds call this, even if they are released before the report arrives. A lock that lingers in the client
+    /// (`handoff/linger.rs`) has no hold, so its loss is logged only if it may have hit the last guard (`late_loss.rs`).
     pub(super) fn log_loss(&self, loss: Loss) {
         match loss {
-            _ if self.is_loss_logged.swap(true, Ordering::AcqRel) => {}
             // Log a planned stop at debug level only, because thousands of shards may move at once.
             _ if self.reason_of(loss).is_none() => tracing::debug!(node = &*self.node, "lock given up"),
+            _ if self.is_loss_logged.swap(true, Ordering::AcqRel) => {}
             _ => tracing::warn!(node = &*self.node, %loss, "lock lost"),
         }
     }
