@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
-use zkcoord::{AcquireOptions, ErrorCode, Loss};
-use zkcoord_testkit::Direction;
+use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, settle, started};
+use zkcoord::{AcquireOptions, Client, ErrorCode, Loss};
+use zkcoord_testkit::{Direction, shared};
 
 #[test]
 fn all_locks_are_acquired_and_released() {
@@ -169,5 +169,44 @@ fn timed_a_timeout_after_some_grants_is_no_outage() {
             false => locks.acquire().timeout(LIMIT).wait().unwrap_err(),
         };
         assert!(error.code() == ErrorCode::Timeout && !error.is_unreachable(), "{error}");
+    }
+}
+
+#[test]
+fn one_of_two_simultaneous_tries_wins() {
+    let sandbox = Sandbox::new();
+    let clients = [sandbox.client(), sandbox.client()];
+    // The last pairs overlap, and have different first paths.
+    for sets in [[0..2, 0..2], [0..8, 0..8], [0..20, 0..20], [0..100, 1..3], [0..100, 1..100]] {
+        let paths = |index: usize| sets[index].clone().map(|number| format!("/{number:02}"));
+        let locks = [0, 1].map(|index| clients[index].multi_mutex(paths(index)));
+        for round in 0..30 {
+            let tries = started(locks.iter().map(|locks| locks.try_acquire().timeout(TIMEOUT)));
+            let winners: Vec<_> = tries.into_iter().filter_map(|attempt| attempt.wait().unwrap()).collect();
+            assert_eq!(winners.len(), 1, "{sets:?}, round {round}");
+            winners[0].release().wait().unwrap();
+            // On a loaded machine, the loser may return before it has left all queues.
+            clients.iter().for_each(settle);
+        }
+    }
+}
+
+#[test]
+fn waiting_calls_do_not_use_up_the_ephemeral_nodes() {
+    // The shared path sorts first, or second.
+    for first in ["/z", "/a"] {
+        let sandbox = Sandbox::new();
+        let taken = granted(&mut sandbox.client().mutex("/b").acquire());
+        let hosts = format!("{}{}", shared().hosts(), sandbox.path(""));
+        let client = Client::builder(hosts).max_ephemeral_bytes(40_000).connect().wait().unwrap();
+        let paths = |batch| {
+            (0..40)
+                .map(move |item| format!("/items/{batch}-{item}"))
+                .chain(["/b".into(), format!("{first}{batch}")])
+        };
+        let mut batches = started((0..30).map(|batch| client.multi_mutex(paths(batch)).acquire()));
+        sandbox.await_children("/b", 31);
+        assert!(batches.iter_mut().all(is_waiting));
+        drop((batches, taken));
     }
 }

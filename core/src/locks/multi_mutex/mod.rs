@@ -1,7 +1,9 @@
 //! The public multi-mutex: several mutexes acquired as one, all or none. The steps are in `attempt.rs`.
 
 mod attempt;
+mod rival;
 mod round;
+mod speculation;
 
 use std::fmt;
 use std::sync::Arc;
@@ -192,7 +194,8 @@ impl MultiMutex {
         })
     }
 
-    /// Acquires all the locks if all are free. Returns `None` if one is not.
+    /// Acquires all the locks if all are free. Returns `None` if one is not. Up to eight paths take a round trip each, so that one
+    /// of two simultaneous tries wins. More paths are taken together, after the first.
     ///
     /// # Errors
     /// As for [`Mutex::try_acquire`](crate::Mutex::try_acquire).

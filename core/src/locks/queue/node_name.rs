@@ -163,7 +163,7 @@ pub(crate) fn downgraded_name(uuid: Uuid, write: &str) -> Option<(String, &str)>
 const CLIENT_PREFIX_LEN: usize = 15;
 
 /// Returns whether the nodes with these names belong to one client of zkcoord.
-pub(super) fn belong_to_same_client(one: &str, other: &str) -> bool {
+pub(crate) fn belong_to_same_client(one: &str, other: &str) -> bool {
     one.starts_with("_c_") && one.get(..CLIENT_PREFIX_LEN).is_some_and(|client| other.starts_with(client))
 }
 
