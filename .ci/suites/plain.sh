@@ -61,6 +61,16 @@ in_an_unknown_layout() (
         ZKCOORD_ZOOKEEPER_CLIENT_DIR=$sources/zookeeper-client takes_a_lock --offline
 )
 
+# finds_sources OWN SOURCES HOME: runs the build script as cargo would, in a project with these folders and this CARGO_HOME.
+finds_sources() (
+    local script sources
+    script=$(find "$target"/debug/build/zkcoord-zookeeper-* -name build-script-build -printf '%T@ %p\n' | sort -n | sed -n '$s/^[^ ]* //p')
+    sources=$(find "${CARGO_HOME:-$HOME/.cargo}"/registry/src -maxdepth 2 -name 'zookeeper-client-*' | sort | tail -n 1)
+    cd "$(mktemp -d -p "$work")" && mkdir -p "$1" "$2" target/out && cp -r "$sources" "$2" &&
+        env -i --chdir "$1" CARGO_HOME="$3" CARGO_MANIFEST_DIR="$PWD/$1" OUT_DIR="$PWD/target/out" "$script" &&
+        [ -s target/out/modules.rs ]
+)
+
 # The patch stands in for crates.io, which does not have this version yet.
 from_packages() (
     local name version lines=()
@@ -78,6 +88,8 @@ from_packages() (
 check cargo fmt --manifest-path $manifest --check
 build
 nextest $folder
+count "a vendor folder for each source, as under Nix" finds_sources all/source-git-0/zkcoord-zookeeper all/source-registry-0 /nowhere
+count "a relative CARGO_HOME" finds_sources cache/git/checkouts/zkcoord/1/core/zookeeper cache/registry/src/index cache
 
 if is_full; then
     check cargo clippy --locked --manifest-path $manifest --all-targets --quiet -- -D warnings
