@@ -2,7 +2,8 @@
 
 1. Try the mutexes one after the other. Queueing for all would hold every free one for a moment, and so make the tries
    of other callers fail. A try overtakes nobody, because it fails if there is a waiter.
-2. If none is free, queue for all of them. Each queue is in order of arrival, so the pool is too.
+2. If none is free, or the tries have taken half of the timeout, queue for all of them. Each queue is in order of
+   arrival, so the pool is too.
 3. Keep the first grant. Leave the other queues, and release any other grant.
 
 If a waiting process is killed, it stays in every queue until its session expires, which can stall the whole pool.
@@ -10,14 +11,13 @@ If a waiting process is killed, it stays in every queue until its session expire
 
 from __future__ import annotations
 
-import selectors
 import time
 from collections.abc import Sequence
-from contextlib import ExitStack
 from datetime import timedelta
 
-from zkcoord import _arguments, _zkcoord
+from zkcoord import _arguments
 from zkcoord._arguments.acquire_options import checked
+from zkcoord._blocking.side_by_side import side_by_side
 from zkcoord._runtime.owner import current_greenlet
 from zkcoord.errors import AcquireTimeout, ConnectionLost, InvalidArgument
 from zkcoord.guard import Guard
@@ -25,8 +25,8 @@ from zkcoord.mutex import Mutex
 
 __all__ = ["acquire_any"]
 
-# The seconds between two checks for signals, which do not end a wait if another thread receives them.
-_SLICE = 0.05
+# The timeout of a step that starts at the deadline. With 0, it would try once, and wait for the server much longer.
+_LAST_MOMENT = 1e-6
 
 
 def acquire_any(mutexes: Sequence[Mutex], timeout: float | timedelta | None = None) -> tuple[int, Guard]:
@@ -45,18 +45,20 @@ def acquire_any(mutexes: Sequence[Mutex], timeout: float | timedelta | None = No
     limit, started = _arguments.timeout(timeout), time.monotonic()
 
     def time_left() -> float | None:
-        return None if limit is None else max(0.0, started + limit - time.monotonic())
+        return limit and max(_LAST_MOMENT, started + limit - time.monotonic())
 
     try:
         for index, mutex in enumerate(mutexes):
             if (guard := mutex.try_acquire(time_left())) is not None:
                 return index, guard
+            if limit and time.monotonic() - started > limit / 2:
+                break
     except (AcquireTimeout, ConnectionLost):
         # A caller that may still wait outlasts an outage.
-        if time_left() == 0:
+        if time_left() in (0, _LAST_MOMENT):
             raise
     taken = f"others hold all of {', '.join(mutex._name for mutex in mutexes)}"
-    if time_left() == 0:
+    if limit == 0:
         raise AcquireTimeout(taken)
     try:
         return _first_granted(mutexes, time_left())
@@ -71,15 +73,8 @@ def _first_granted(mutexes: Sequence[Mutex], timeout: float | None) -> tuple[int
     waits = [
         mutex._native.acquire(timeout, checked(None, None, None), current_greenlet()) for mutex in mutexes
     ]
-    completions = _zkcoord.CompletionQueue()
-    with selectors.DefaultSelector() as selector, ExitStack() as started:
-        for index, wait in enumerate(waits):
-            started.callback(wait.abandon)
-            wait.start(completions, index)
-        selector.register(completions.fileno(), selectors.EVENT_READ)
-        while not (done := completions.drain(1)):
-            selector.select(_SLICE)
-        index = done[0]
+    with side_by_side(waits) as done:
+        index = next(done)
         guard = Guard(waits[index].result(), mutexes[index]._client)
     guard._is_bare = True
     return index, guard

@@ -1,10 +1,11 @@
 """``zkcoord lock --any``."""
 
 import signal
+import time
 
 import pytest
 from conftest import TIMEOUT, Proxied, Sandbox
-from zkcoord import Client, InvalidArgument
+from zkcoord import AcquireTimeout, Client, InvalidArgument, connect
 from zkcoord.pool import acquire_any
 from zkcoord_command import Running, call, run
 
@@ -87,3 +88,21 @@ def test_a_program_can_pool_only_plain_mutexes(client: Client) -> None:
         index, guard = acquire_any([client.mutex("/a"), client.mutex("/b")], TIMEOUT)
         with guard:
             assert (index, guard.node[:3]) == (1, "/b/")
+
+
+def test_a_large_pool_is_not_tried_beyond_the_timeout(proxied, zookeeper):
+    paths = [f"/devices/{number}" for number in range(200)]
+    distant = proxied.client()
+    mutexes = [distant.mutex(path) for path in paths]
+    with connect(zookeeper.hosts + proxied.root) as near, near.multi_mutex(paths[:-1]):
+        # Trying them all would take 200 times two round trips, which is over 40 s.
+        proxied.proxy.delay(0.05)
+        index, guard = acquire_any(mutexes, 6)
+        with guard:
+            assert index == len(paths) - 1
+            started = time.monotonic()
+            with pytest.raises(AcquireTimeout):
+                acquire_any(mutexes[:-1], 0.3)
+            assert time.monotonic() - started < 10
+            done = run(proxied, "lock", "--timeout", "2", "--any", *paths, "--", "true")
+            assert (done.code, time.monotonic() - started < 20) == (75, True), done.err

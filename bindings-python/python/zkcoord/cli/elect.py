@@ -54,7 +54,7 @@ def run(given: argparse.Namespace, out: Console) -> int:
     with options.connect(given) as client:
         locked = command.LockedCommand(given, out, client, is_service=True)
         election = client.election(given.path, scheme=given.scheme)
-        kinds.expect_lock(client, given.path, "an election", None)
+        kinds.expect_lock(client, kinds.at(client, given.path, None), "an election", None)
 
         def report(leader: Contender | None) -> None:
             identity = leader.identity if leader else None

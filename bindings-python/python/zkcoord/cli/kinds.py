@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from typing import Literal
 
+from zkcoord._blocking.side_by_side import side_by_side
 from zkcoord.client import Client
 from zkcoord.errors import BadData
 from zkcoord.object_info import ObjectInfo
@@ -35,9 +36,21 @@ def at(client: Client, path: str, timeout: float | None) -> list[ObjectInfo]:
 
     An empty node can still become anything. An unreadable one is left to the command, whose own error says why.
     """
+    return _occupying(client.identify(path, timeout=timeout))
+
+
+def at_each(client: Client, paths: Sequence[str], timeout: float | None) -> list[list[ObjectInfo]]:
+    """Returns what :func:`at` does for each path, and takes about as long as for one."""
+    reads = [client._identify(path, timeout) for path in paths]
+    with side_by_side(reads) as done:
+        found = {index: _occupying(reads[index].result()) for index in done}
+    return [found[index] for index in range(len(paths))]
+
+
+def _occupying(objects: list[ObjectInfo]) -> list[ObjectInfo]:
     return [
         each
-        for each in client.identify(path, timeout=timeout)
+        for each in objects
         if each.kind != "unreadable" and (each.kind, each.detail) != ("value", "0 bytes")
     ]
 
@@ -61,22 +74,20 @@ def expect(found: list[ObjectInfo], noun: str, kinds: Collection[str]) -> Object
     return match
 
 
-def expect_lock(client: Client, path: str, noun: str, timeout: float | None) -> list[ObjectInfo]:
-    """Returns the objects at a path where a mutex, a read/write lock or an election is about to queue.
+def expect_lock(client: Client, found: list[ObjectInfo], noun: str, timeout: float | None) -> None:
+    """Checks the objects at a path where a mutex, a read/write lock or an election is about to queue.
 
     Raises:
         BadData: A lock there would not exclude the path's users, or would appear among them.
     """
-    found = at(client, path, timeout)
     for each in found:
         if each.kind == "group":
             # The queue of an unknown library looks like a group, but all its names are numbered.
-            members = client.group(path).members(timeout=timeout)
+            members = client.group(each.path).members(timeout=timeout)
             if all(re.search(r"-[0-9]{10}$", member.name) for member in members):
                 continue
         if each.kind not in (*LOCKS, *DATA, "once"):
             raise refusal(each, noun)
-    return found
 
 
 def counter_format(

@@ -13,7 +13,11 @@ from zkcoord.cli.progress import Progress
 from zkcoord.client import Client
 from zkcoord.errors import AcquireTimeout, InvalidArgument
 from zkcoord.guard import Guard
+from zkcoord.object_info import ObjectInfo
 from zkcoord.pool import acquire_any
+
+# The seconds that a pool gets after its deadline.
+_LAST_CHANCE = 0.25
 
 _DESCRIPTION = """\
 Acquires the lock at PATH, runs a command, releases the lock, and exits with the command's
@@ -110,8 +114,9 @@ def run(given: argparse.Namespace, out: Console) -> int:
     deadline = None if given.timeout is None else time.monotonic() + given.timeout
     with options.connect(given, within=given.timeout) as client:
         locked = command.LockedCommand(given, out, client)
-        for path in paths:
-            _check_kind(given, path, out, client, command.time_left(client, deadline))
+        found = kinds.at_each(client, paths, command.time_left(client, deadline))
+        for path, objects in zip(paths, found, strict=True):
+            _check_kind(given, path, objects, out, client, command.time_left(client, deadline))
         try:
             if len(paths) > 1:
                 path, guard = _acquire_any(given, out, client, deadline)
@@ -131,11 +136,16 @@ def run(given: argparse.Namespace, out: Console) -> int:
 
 
 def _check_kind(
-    given: argparse.Namespace, path: str, out: Console, client: Client, timeout: float | None
+    given: argparse.Namespace,
+    path: str,
+    objects: list[ObjectInfo],
+    out: Console,
+    client: Client,
+    timeout: float | None,
 ) -> None:
     if given.permits:
         # All that remains of an idle semaphore is its number of permits, which looks like a 32-bit counter.
-        found = kinds.expect(kinds.at(client, path, timeout), "a semaphore", ("semaphore", "counter"))
+        found = kinds.expect(objects, "a semaphore", ("semaphore", "counter"))
         if found and found.kind == "counter" and kinds.counter_format(client, found, timeout) != "i32":
             raise kinds.refusal(found, "a semaphore")
         if found and found.kind == "counter" and found.detail != str(given.permits):
@@ -143,7 +153,7 @@ def _check_kind(
                 f"--permits {given.permits}: {path} is a counter, or a semaphore with {found.detail} permits"
             )
         return
-    objects = kinds.expect_lock(client, path, "a mutex or read/write lock", timeout)
+    kinds.expect_lock(client, objects, "a mutex or read/write lock", timeout)
     if any(each.kind == "once" for each in objects) and not given.quiet:
         text = f"{path} is also a job of zkcoord once, whose runs this lock does not exclude"
         out.event("warning", text, message=text)
@@ -176,8 +186,10 @@ def _acquire_any(
     given: argparse.Namespace, out: Console, client: Client, deadline: float | None
 ) -> tuple[str, Guard]:
     mutexes = [client.mutex(path, scheme=given.scheme) for path in given.paths]
+    # If connecting has used up the timeout, take one short chance. A timeout of 0 would try all paths, however long that takes.
+    timeout = given.timeout and (_remaining(deadline) or _LAST_CHANCE)
     with Progress(given, given.paths, out, client):
-        index, guard = acquire_any(mutexes, _remaining(deadline))
+        index, guard = acquire_any(mutexes, timeout)
     return given.paths[index], guard
 
 
