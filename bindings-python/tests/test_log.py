@@ -71,6 +71,50 @@ def test_a_program_without_a_configured_log_prints_warnings(sandbox: Sandbox) ->
     assert out == ""
 
 
+@pytest.mark.parametrize(
+    ("setting", "stream"),
+    [
+        ("pass", "err"),
+        ("logger.addHandler(logging.StreamHandler(sys.stdout))", "out"),
+        ("logger.addHandler(logging.NullHandler())", None),
+        ("logger.setLevel(logging.CRITICAL)", None),
+        ("logging.disable()", None),
+    ],
+)
+def test_a_disabled_logger_honours_its_own_settings(sandbox, setting, stream):
+    program = sandbox.run_python(f"""
+        import logging.config, sys, threading
+        from zkcoord._runtime import log
+        logging.config.dictConfig(dict(version=1))
+        logger, logged, write = logging.getLogger("zkcoord"), threading.Event(), log._log
+        log._log = lambda level, line: (write(level, line), "lock lost" in line and logged.set())
+        {setting}
+        client = zkcoord.connect(hosts)
+        guard = client.mutex("/lock").acquire()
+        client.reentrant_mutex("/other").acquire().delete(guard.node)
+        guard.lost.wait()
+        guard.release()
+        logged.wait()
+        job = client.once("/job", every=3600)
+        job.serve(lambda guard: (job.leave(), dict()["customer"]))
+    """)
+    printed = dict(zip(["out", "err"], program.communicate(timeout=TIMEOUT), strict=True))
+    for text in ("lock lost", "KeyError"):
+        assert [name for name in printed if text in printed[name]] == ([stream] if stream else []), printed
+
+
+def test_a_loss_under_another_exception_is_counted_and_logged(sandbox, client, caplog):
+    def block():
+        with client.mutex("/lock", name="exiting") as guard:
+            sandbox.observer.delete(sandbox.root + guard.node)
+            raise SystemExit(0)
+
+    with pytest.raises(SystemExit):
+        block()
+    assert client.metrics().value("zkcoord.lock.losses", name="exiting") == 1
+    assert eventually(lambda: "lock lost" in caplog.text)
+
+
 def test_the_failures_of_an_event_loop_share_one_thread_and_barely_delay_the_exit(sandbox: Sandbox) -> None:
     program = sandbox.run_python("""
         import asyncio, logging, threading, time

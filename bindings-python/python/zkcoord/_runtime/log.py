@@ -12,7 +12,7 @@ import threading
 import time
 import traceback
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from contextvars import copy_context
 from functools import partial
@@ -36,10 +36,12 @@ def start() -> None:
 def failure(line: str, error: BaseException | None, *, is_handled: bool) -> None:
     """Logs the failure of a user's function as an error with its exception, which is what error trackers collect.
 
-    If the logger is off, the failure goes to stderr, unless the program has got it in another way.
+    If the logger is off, the failure goes to the fallback handlers, unless the program has got it in another way.
     """
-    handler = _logger if _logger.isEnabledFor(logging.ERROR) else None if is_handled else logging.lastResort
-    if handler is None:
+    handlers: Sequence[logging.Logger | logging.Handler] = [_logger]
+    if not _logger.isEnabledFor(logging.ERROR):
+        handlers = [] if is_handled else _fallback_handlers(logging.ERROR)
+    if not handlers:
         return
     # Taken now, because the traceback grows if the exception is raised again.
     exc_info = None if error is None else (type(error), error, error.__traceback__)
@@ -48,7 +50,8 @@ def failure(line: str, error: BaseException | None, *, is_handled: bool) -> None
         with suppress(Exception):  # a broken handler must not end the loop that has called the function
             record = _logger.makeRecord(_logger.name, logging.ERROR, __file__, 0, "%s", (line,), exc_info)
             record.exc_text = _escaped_traceback(error)
-            handler.handle(record)
+            for handler in handlers:
+                handler.handle(record)
 
     if running_loop():
         # A handler may block, for example to send an email. Error trackers read the context.
@@ -113,9 +116,22 @@ def _escaped_traceback(error: BaseException | None) -> str | None:
     return None if escaped == text else escaped
 
 
+def _fallback_handlers(level: int) -> list[logging.Handler]:
+    """Returns the handlers for a record that the logger drops only as a side effect of the program's other settings.
+
+    ``dictConfig()`` disables all existing loggers by default, which must not hide why a lock is stuck. The logger's own
+    level and handlers are deliberate, and so is ``logging.disable()``.
+    """
+    if level < max(_logger.level, logging.WARNING) or level <= _logger.manager.disable:
+        return []
+    return [
+        handler for handler in _logger.handlers or [logging.lastResort] if handler and level >= handler.level
+    ]
+
+
 def _log(level: int, line: str) -> None:
-    # dictConfig() disables all existing loggers by default, which must not hide why a lock is stuck.
-    if _logger.disabled and level >= logging.WARNING and logging.lastResort:
-        logging.lastResort.handle(_logger.makeRecord(_logger.name, level, __file__, 0, "%s", (line,), None))
-    else:
+    if not _logger.disabled:
         _logger.log(level, "%s", line)
+        return
+    for handler in _fallback_handlers(level):
+        handler.handle(_logger.makeRecord(_logger.name, level, __file__, 0, "%s", (line,), None))
