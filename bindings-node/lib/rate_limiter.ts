@@ -11,7 +11,7 @@ import { bindToThread } from './thread.js'
 /**
  * Options of {@link Client.rateLimiter}. No call is granted beyond these numbers, unless {@link RateLimiter.update} has set a
  * limit for all. If clients give different numbers, the strictest apply to all, until no client has asked for permits with them
- * for 20 seconds. A client that keeps alternating between two periods on one path is refused.
+ * for 20 seconds. A client whose limiters alternate between periods on one path gets the stricter limit too.
  */
 export interface RateLimiterOptions {
   /**

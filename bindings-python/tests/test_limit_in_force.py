@@ -63,10 +63,30 @@ def test_an_update_gives_a_limit_to_a_handle_without_numbers(client: Client) -> 
     limiter = client.rate_limiter("/sms")
     limiter.reset(timeout=TIMEOUT)
     limiter.update(permits=2, timeout=TIMEOUT)
-    with pytest.raises(InvalidArgument, match="no stored limit"):
+    with pytest.raises(InvalidArgument, match="has permits but no period"):
         limiter.try_acquire(timeout=TIMEOUT)
     limiter.update(per=3600, timeout=TIMEOUT)
     assert [limiter.try_acquire(timeout=TIMEOUT) for _ in range(3)] == [True, True, False]
     limiter.update(timeout=TIMEOUT)
     with pytest.raises(InvalidArgument, match="no stored limit"):
         limiter.try_acquire(timeout=TIMEOUT)
+
+
+def test_a_limit_with_only_a_period_says_what_it_lacks(client):
+    limiter = client.rate_limiter("/sms")
+    limiter.update(per=60, timeout=TIMEOUT)
+    with pytest.raises(InvalidArgument, match="has a period but no permits"):
+        limiter.pause(1, timeout=TIMEOUT)
+
+
+def test_one_changed_limit_warns_once_for_all_users(sandbox, client, caplog):
+    caplog.set_level("INFO", "zkcoord")
+    client.rate_limiter("/users/last").update(permits=7, per=60, timeout=TIMEOUT)
+    for user in range(5):
+        client.rate_limiter(f"/users/{user}").update(permits=10, per=60, timeout=TIMEOUT)
+    service = sandbox.client()
+    for user in [*range(5), "last"]:
+        service.rate_limiter(f"/users/{user}", permits=20, per=60).check(timeout=TIMEOUT)
+    assert eventually(lambda: "/users/last" in caplog.text)
+    warned = [it.getMessage() for it in caplog.records if it.levelname == "WARNING"]
+    assert [line.partition("node=")[2].split()[0] for line in warned] == ["/users/0", "/users/last"]

@@ -25,8 +25,8 @@ class RateLimiter(RateLimiterOperations):
 
     The methods raise:
 
-    - :class:`~zkcoord.InvalidArgument`: more permits than can ever be used at once; neither numbers nor a stored
-      limit; or the client keeps alternating between two periods on the path;
+    - :class:`~zkcoord.InvalidArgument`: more permits than can ever be used at once, or neither numbers nor a stored
+      limit;
     - :class:`~zkcoord.AcquireTimeout`: the permits, or the answer of the servers, did not come in time; none were used;
     - :class:`~zkcoord.Indeterminate`: an update, reset or pause was sent and not answered; it may apply;
     - :class:`~zkcoord.BadData`: the node does not hold a rate limiter; nothing is written;

@@ -25,6 +25,9 @@ use crate::util::time::{BootInstant, Instant};
 use crate::util::uuids::Uuids;
 pub(crate) use retry::Attempt;
 
+/// A server that takes this long for a response is not [answering](Context::is_answering), however long a call's timeout is.
+const LONGEST_RESPONSE: Duration = Duration::from_secs(1);
+
 /// The reference to the context that each public handle holds. It fails with `FORKED` in a child of fork().
 pub(crate) type SharedContext = Arc<ProcessBound<Arc<Context>>>;
 
@@ -186,6 +189,13 @@ impl Context {
     /// throttling its request forever.
     pub(crate) fn bounded(&self, deadline: Deadline) -> Deadline {
         deadline.with_timeout_if_once(self.options().session_timeout)
+    }
+
+    /// Returns whether a server is answering, for a call whose `timeout` has just passed. If so, the call did not fail for an outage,
+    /// but usually because it lost to other clients' writes. A response counts if it takes less than half of the timeout.
+    pub(crate) fn is_answering(&self, timeout: Duration) -> bool {
+        let link = self.connected_now().ok().and_then(|session| session.linked_now());
+        link.is_some_and(|link| link.responds_within((timeout / 2).min(LONGEST_RESPONSE)))
     }
 
     pub(crate) fn options(&self) -> &ClientOptions {

@@ -263,9 +263,12 @@ impl<M: Model> Ledger<M> {
             context.spawn(self.clone().write_all(context.clone(), memory));
         }
         let Some(progress) = progress else { return Ok(answer.into()) };
-        let ledger = self.clone();
-        // At the deadline a request that is not in flight is withdrawn.
-        Ok(deadline.race(context.runtime(), answer.into(), move || ledger.timed_out(progress.abandon())))
+        let (ledger, client, timeout) = (self.clone(), Arc::downgrade(context), deadline.timeout());
+        Ok(deadline.race(context.runtime(), answer.into(), move || {
+            // Withdraw the request, unless it is in flight.
+            let error = ledger.timed_out(progress.abandon());
+            error.unreachable_if(!client.upgrade().is_some_and(|context| context.is_answering(timeout)))
+        }))
     }
 
     fn timed_out(&self, in_flight: bool) -> Error {
@@ -276,7 +279,7 @@ impl<M: Model> Ledger<M> {
             ),
             false => (ErrorCode::Timeout, "timed out before the change was applied; nothing was written"),
         };
-        Error::new(code, format!("{}: {problem}", self.name())).unreachable_if(true)
+        Error::new(code, format!("{}: {problem}", self.name()))
     }
 
     /// Returns the name of the ledger in messages.

@@ -11,6 +11,9 @@ use crate::util::time::Instant;
 /// The servers count as unreachable once the client has been disconnected for the session timeout divided by this number.
 const UNREACHABLE_TIMEOUT_DIVISOR: u32 = 4;
 
+/// With `Allow`, a shorter timeout counts as this long, so that the ordinary delays of a healthy server do not lift the limit.
+const MIN_TIMEOUT_TO_ALLOW: Duration = Duration::from_millis(200);
+
 /// The minimum interval between two warnings for rate limiters, or miss guards, with the same metrics name.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 
@@ -76,6 +79,15 @@ impl OnUnreachable {
             true => Ok(()),
             false => context.connected_now().map(drop),
         }
+    }
+
+    /// Returns whether a server is answering, for a call whose `timeout` has just passed. Such a call is refused, whatever the choice.
+    pub(super) fn is_answering(self, context: &Context, timeout: Duration) -> bool {
+        context.is_answering(if self == OnUnreachable::Allow {
+            timeout.max(MIN_TIMEOUT_TO_ALLOW)
+        } else {
+            timeout
+        })
     }
 
     /// Returns the code of the error for a server that does not answer in time.

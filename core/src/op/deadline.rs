@@ -71,6 +71,11 @@ impl Deadline {
         }
     }
 
+    /// Returns the timeout of a call that starts now, which is the longest duration if there is no deadline.
+    pub(crate) fn timeout(self) -> Duration {
+        self.remaining().unwrap_or(Duration::MAX)
+    }
+
     pub(crate) fn is_once(self) -> bool {
         self == Deadline::Once
     }
@@ -107,6 +112,16 @@ impl Deadline {
         runtime: &Runtime,
         answer: Answer<T>,
         timed_out: impl FnOnce() -> Error + Send + 'static,
+    ) -> Answer<T> {
+        self.race_or_else(runtime, answer, || Err(timed_out()))
+    }
+
+    /// Like [`race`](Deadline::race), for a call whose timeout need not be an error.
+    pub(crate) fn race_or_else<T: Send + 'static>(
+        self,
+        runtime: &Runtime,
+        answer: Answer<T>,
+        timed_out: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Answer<T> {
         match self {
             Deadline::At(end) => Answer::Timed(Timed::new(runtime, end, answer, timed_out)),

@@ -12,14 +12,14 @@ use tokio::sync::oneshot;
 use tokio::sync::oneshot::error::{RecvError, TryRecvError};
 
 use super::Answer;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::runtime::{Deferred, Runtime, TimerKey};
 use crate::util::time::Instant;
 
 /// The caller's side. Dropping it cancels the timer and drops the answer.
 pub(crate) struct Timed<T>(Arc<Shared<T, dyn Send + Sync>>);
 
-/// The state that the caller shares with the timer. `E` holds the function that makes the error, which only the timer needs.
+/// The state that the caller shares with the timer. `E` holds the function that makes the outcome of a timeout, which only the timer needs.
 struct Shared<T, E: ?Sized> {
     runtime: Runtime,
     timer: TimerKey,
@@ -37,7 +37,7 @@ impl<T: Send + 'static> Timed<T> {
         runtime: &Runtime,
         deadline: Instant,
         answer: Answer<T>,
-        timed_out: impl FnOnce() -> Error + Send + 'static,
+        timed_out: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Timed<T> {
         let shared = Arc::new(Shared {
             runtime: runtime.clone(),
@@ -68,8 +68,8 @@ impl<T> Drop for Timed<T> {
     }
 }
 
-impl<T: Send, F: FnOnce() -> Error + Send> Deferred for Shared<T, Mutex<Option<F>>> {
-    /// Moves the caller to a new channel, and sends it the outcome that has arrived in time, or else the error.
+impl<T: Send, F: FnOnce() -> Result<T> + Send> Deferred for Shared<T, Mutex<Option<F>>> {
+    /// Moves the caller to a new channel, and sends it the outcome that has arrived in time, or else that of the timeout.
     fn run(self: Arc<Self>) {
         let Some(timed_out) = self.timed_out.lock().take() else { return };
         let (sender, receiver) = oneshot::channel();
@@ -81,7 +81,7 @@ impl<T: Send, F: FnOnce() -> Error + Send> Deferred for Shared<T, Mutex<Option<F
         drop(answer);
         match received {
             Ok(outcome) => drop(sender.send(outcome)),
-            Err(TryRecvError::Empty) => drop(sender.send(Err(timed_out()))),
+            Err(TryRecvError::Empty) => drop(sender.send(timed_out())),
             Err(TryRecvError::Closed) => {}
         }
     }

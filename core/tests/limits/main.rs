@@ -5,6 +5,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod contention;
 mod miss_guard;
 mod miss_guard_forget;
 mod miss_guard_nested;

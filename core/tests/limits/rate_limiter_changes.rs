@@ -87,23 +87,24 @@ fn a_call_that_fits_its_own_limit_is_valid_beside_a_stricter_client() {
 }
 
 #[test]
-fn only_a_client_that_keeps_alternating_between_two_periods_is_refused() {
+fn handles_that_alternate_between_two_periods_get_the_stricter_limit() {
     let client = Sandbox::new().client();
-    let call = |path, permits, per| {
-        client.rate_limiter(path, 1, per).permits(permits).try_acquire(1).timeout(TIMEOUT).wait()
+    let (hourly, fast) =
+        (client.rate_limiter("/limit", 20, HOUR), client.rate_limiter("/limit", 1000, SECOND));
+    let granted = (0..20).flat_map(|_| [&hourly, &fast]).filter(|limiter| take(limiter, 1)).count();
+    assert!((15..=20).contains(&granted), "{granted}");
+}
+
+#[test]
+fn a_new_period_applies_at_once_and_a_large_call_stays_valid() {
+    let client = Sandbox::new().client();
+    let check = |permits, per, wanted| {
+        client.rate_limiter("/limit", permits, per).check(wanted).timeout(TIMEOUT).wait().unwrap()
     };
-    let both = || call("/both", 5.0, HOUR).and_then(|_| call("/both", 10.0, SECOND));
-    let error = (0..10).find_map(|_| both().err()).unwrap();
-    assert_eq!(error.code(), ErrorCode::InvalidArgument);
-    assert!(error.message().contains("10 per 1s and 5 per 3600s"), "{error}");
-    call("/both", 5.0, HOUR).expect("the program has settled on one limit");
-    for round in 0..20 {
-        call("/permits", [0.5, 2.5][round % 2], HOUR).unwrap();
-        call("/period", 1.0, (round as u32 + 1) * SECOND).unwrap();
-        for _ in 0..2 {
-            call("/plans", 5.0, [HOUR, 24 * HOUR][round % 2]).unwrap();
-        }
-    }
+    assert!(check(1, 24 * HOUR, 1).allowed && !check(1, 24 * HOUR, 1).allowed);
+    assert!(check(100, HOUR, 1).allowed);
+    assert!(!check(1, 24 * HOUR, 1).allowed && !check(100, HOUR, 1).allowed);
+    assert!(check(100, HOUR, 50).allowed);
 }
 
 #[test]

@@ -31,8 +31,8 @@ use crate::time::{duration, timed};
 ///
 /// No call is granted beyond the numbers of its own limiter, unless zkcoord_rate_limiter_update() has set a limit for all
 /// clients. If clients give different numbers, the strictest apply to all, and zkcoord_decision_limit() tells them. A
-/// client's numbers lapse when no client has asked for permits with them for 20 seconds. A client that keeps alternating
-/// between two periods on one path fails with ZKCOORD_STATUS_INVALID_ARGUMENT.
+/// client's numbers lapse when no client has asked for permits with them for 20 seconds. A client whose limiters alternate
+/// between periods on one path gets the stricter limit too.
 pub struct zkcoord_rate_limiter(RateLimiter);
 
 exported! {

@@ -234,10 +234,11 @@ impl Source {
                 }
             }
         };
-        let outcome = context.bounded(deadline).run(waiting).await;
-        outcome.unwrap_or_else(|| {
+        let deadline = context.bounded(deadline);
+        let timeout = deadline.timeout();
+        deadline.run(waiting).await.unwrap_or_else(|| {
             let message = format!("timed out waiting for the next block of counter {}", path.as_str());
-            Err(Error::unanswered(message))
+            Err(Error::new(ErrorCode::Timeout, message).unreachable_if(!context.is_answering(timeout)))
         })
     }
 }

@@ -56,8 +56,11 @@ impl StripedCounter {
                 let retry = deadline.retry();
                 let is_sent = AtomicBool::new(false);
                 let deadline = context.bounded(deadline);
+                let timeout = deadline.timeout();
                 let taken = deadline.run(adder.take_sum(&context, retry, &is_sent)).await;
-                taken.unwrap_or_else(|| Err(adder.sum_timed_out(is_sent.into_inner())))
+                taken.unwrap_or_else(|| {
+                    Err(adder.sum_timed_out(is_sent.into_inner(), context.is_answering(timeout)))
+                })
             }))
         })
     }
@@ -175,12 +178,12 @@ impl Adder {
         }
     }
 
-    fn sum_timed_out(&self, is_sent: bool) -> Error {
+    fn sum_timed_out(&self, is_sent: bool, is_answering: bool) -> Error {
         match is_sent {
             true => self.sum_is_indeterminate("timed out while the write was in flight"),
             false => {
                 let message = format!("{}: timed out before the sum was taken", self.name());
-                Error::unanswered(message)
+                Error::new(ErrorCode::Timeout, message).unreachable_if(!is_answering)
             }
         }
     }

@@ -1,4 +1,5 @@
-//! Waits for the results of a limiter's calls, applies their deadlines, and chooses the error when no server responds.
+//! Waits for the results of a limiter's calls, and applies their deadlines. A call that times out while a server is answering is
+//! refused, because contention must not lift the limit. Otherwise it gets an error that `on_unreachable` may replace.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,11 +13,8 @@ use super::shared::WaitLimit;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::on_unreachable::{OnUnreachable, then, unreachable};
-use crate::locks::acquire::{try_once, try_while_connected};
+use crate::locks::acquire::{TRY_TIMEOUT_DIVISOR, try_once, try_while_connected};
 use crate::op::{Answer, Deadline, answered, spawned};
-
-/// A timeout is blamed on the server if a request has been pending for this long, or for half of the call's budget.
-const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(1);
 
 pub(super) fn peek(
     driver: Arc<Driver>,
@@ -30,46 +28,66 @@ pub(super) fn peek(
         return Ok(answered(Ok(decision)));
     }
     choice.check_reachable(context)?;
-    let seen = bound_single_try(context.clone(), deadline, choice, driver.read(context, call.limit)?);
-    let given = context.clone();
-    Ok(then(context, seen, move |seen| match seen {
+    let (seen, given) = (driver.read(context, call.limit)?, context.clone());
+    let refusal = {
+        let driver = driver.clone();
+        move |context: &Context| Ok(driver.decision(context, call.permits, false))
+    };
+    let decision = then(context, seen, move |seen| match seen {
         // Report `CONNECTION_LOST` instead of `INDETERMINATE`. A peek acquires no permits and writes only to renew this client's
         // offered limit, so the caller need not care whether the write was applied.
         Err(error) if error.code() == ErrorCode::Indeterminate => given.check_open().and(Err(no_server())),
         seen => Ok(driver.peek_at(&given, call.permits, seen?)),
-    }))
+    });
+    Ok(bound_single_try(context.clone(), deadline, choice, decision, refusal))
 }
 
-/// Asks for permits without waiting for them to become free. `caller` decides the form of the answer.
+/// Asks for permits without waiting for them to become free. `caller` decides the form of the answer, and `refusal` converts a
+/// decision to that form.
 pub(super) fn try_acquire<T: Send + 'static>(
-    driver: &Arc<Driver>,
+    driver: Arc<Driver>,
     context: Arc<Context>,
     call: Call,
     deadline: Deadline,
     choice: OnUnreachable,
     caller: impl FnOnce(oneshot::Sender<Result<T>>) -> Caller,
+    refusal: fn(Decision) -> T,
 ) -> Result<Answer<T>> {
     let (answer, verdict) = oneshot::channel();
-    let waits = driver.enter(&context, call, WaitLimit::None, choice, caller(answer))?;
-    Ok(if waits { bound_single_try(context, deadline, choice, verdict.into()) } else { verdict.into() })
+    if !driver.enter(&context, call, WaitLimit::None, choice, caller(answer))? {
+        return Ok(verdict.into());
+    }
+    let refusal = move |context: &Context| Ok(refusal(driver.decision(context, call.permits, false)));
+    Ok(bound_single_try(context, deadline, choice, verdict.into(), refusal))
 }
 
-/// Returns the answer to a call that tries once, or an error if there is none in time or the connection is lost.
+/// Returns the answer to a call that tries once. If there is none in time, returns the `refusal`, or an error if no server is
+/// answering.
 pub(super) fn bound_single_try<T: Send + 'static>(
     context: Arc<Context>,
     deadline: Deadline,
     choice: OnUnreachable,
     verdict: Answer<T>,
+    refusal: impl FnOnce(&Context) -> Result<T> + Send + 'static,
 ) -> Answer<T> {
     let runtime = context.runtime().clone();
-    let message = "the server did not answer within the timeout; no permits were acquired";
-    let unanswered = move || Error::new(choice.unanswered(), message).unreachable_if(true);
+    let timeout = match deadline {
+        Deadline::At(_) => deadline.timeout(),
+        Deadline::Never | Deadline::Once => context.supervisor().session_timeout() / TRY_TIMEOUT_DIVISOR,
+    };
+    let timed_out = move |context: &Context| {
+        context.connected_now()?;
+        if choice.is_answering(context, timeout) {
+            return refusal(context);
+        }
+        let message = "the server did not answer within the timeout; no permits were acquired";
+        Err(Error::new(choice.unanswered(), message).unreachable_if(true))
+    };
     if let (OnUnreachable::Raise, Deadline::At(_)) = (choice, deadline)
         && context.supervisor().expects_connection()
     {
         // Only the deadline can end this wait, so it needs no task.
-        return deadline
-            .race(&runtime, verdict, move || context.connected_now().err().unwrap_or_else(unanswered));
+        return deadline.race_or_else(&runtime, verdict, move || timed_out(&context));
     }
     spawned(&runtime, async move {
         let verdict = verdict
@@ -80,7 +98,7 @@ pub(super) fn bound_single_try<T: Send + 'static>(
                 try_while_connected(&context, deadline, verdict).await?
             }
         };
-        verdict.ok_or_else(unanswered)
+        verdict.map_or_else(|| timed_out(&context), Ok)
     })
 }
 
@@ -110,18 +128,19 @@ pub(super) fn deadline_error(
             "timed out acquiring permits: not connected to a server at the deadline, and none were acquired";
         return if choice == OnUnreachable::Raise { Error::unanswered(message) } else { no_server() };
     };
-    // Blame the server only if the request has been pending for long and the link is waiting for a response. Neither is enough
-    // alone: a busy limiter nearly always waits for some response, and under contention a request stays pending while it backs
-    // off.
-    let is_silent =
-        driver.has_request_older_than((budget / 2).min(UNRESPONSIVE_AFTER)) && link.awaits_response();
     match choice {
         OnUnreachable::Allow | OnUnreachable::Deny if link.is_late() => no_server(),
-        _ if !is_silent => timed_out(driver.retry_after(context, permits)),
+        // A call that waits for its slot has no request, so it is refused however slow the server is.
+        _ if !driver.has_request() || context.is_answering(budget) => refused(driver, context, permits),
         OnUnreachable::Deny => no_server(),
         // Fail even with `Allow`, because one slow response must not lift the limit.
         OnUnreachable::Raise | OnUnreachable::Allow => no_response(),
     }
+}
+
+/// Returns the error of an acquire that is refused at its deadline.
+pub(super) fn refused(driver: &Driver, context: &Context, permits: u64) -> Error {
+    timed_out(Some(driver.decision(context, permits, false).retry_after))
 }
 
 pub(super) fn no_response() -> Error {

@@ -55,7 +55,7 @@ use crate::ranges;
 use crate::stats::{Recorder, WaitStats};
 use crate::util::time::Instant;
 
-use answers::{bound_single_try, deadline_error, no_response, peek, try_acquire, while_reachable};
+use answers::{bound_single_try, deadline_error, no_response, peek, refused, try_acquire, while_reachable};
 pub use decision::Decision;
 use local::{Call, Caller, Driver, Drivers, Recipient};
 pub use permit_reservation::PermitReservation;
@@ -91,8 +91,8 @@ pub(crate) use shared::{Role, describe, expiry};
 /// **Changes.** No call is granted beyond the numbers of its own handle, unless [`update`](RateLimiter::update) has set a limit for
 /// all clients. If clients give different numbers, the strictest apply to all, and [`Decision::limit`] tells them. A looser limit
 /// replaces them when a client with it connects or switches to it, until the next call with the stricter one. It also does once no
-/// client has asked for permits with the stricter one for 20 seconds. Two limits need two paths: a client that keeps alternating
-/// between two periods fails with `INVALID_ARGUMENT`.
+/// client has asked for permits with the stricter one for 20 seconds. A client whose handles alternate between periods gets the
+/// stricter limit too.
 ///
 /// Permits that were used before a change still count. If neither of two limits is stricter, both hold during the change: 10 a second
 /// and 100 a minute give 100 a minute with a burst of 10. If another program has a shorter period, the node forgets older permits, and
@@ -175,14 +175,14 @@ impl RateLimiter {
     }
 
     /// Acquires `permits` if they are free now, all or none, and returns whether they were. Waits for no other caller; `false`
-    /// usually costs no round trip.
+    /// usually costs no round trip. It also returns `false` if it loses to other clients' writes until its timeout, which is a
+    /// quarter of the session timeout by default.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if `permits` is 0 or more than can ever be used at once, or if the client keeps alternating between two
-    /// periods; `BAD_DATA` if the node is not that of a limiter;
+    /// `INVALID_ARGUMENT` if `permits` is 0 or more than can ever be used at once; `BAD_DATA` if the node is not that of a limiter;
     /// `CONNECTION_LOST` if a request is needed and the client cannot reconnect in time; `TIMEOUT` if the server does not
-    /// answer within the operation's timeout, by default a quarter of the session timeout; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`,
-    /// `FORKED`. [`on_unreachable`](RateLimiter::on_unreachable) replaces `CONNECTION_LOST` and `TIMEOUT`.
+    /// answer in time; `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
+    /// [`on_unreachable`](RateLimiter::on_unreachable) replaces `CONNECTION_LOST` and `TIMEOUT`.
     ///
     /// # Cancel safety
     /// Safe: permits that were reserved for the call go to the next caller in this client, or are lost.
@@ -198,7 +198,7 @@ impl RateLimiter {
     pub fn try_acquire(&self, permits: u64) -> Op<bool> {
         let choice = self.on_unreachable;
         self.limit(permits, Ok, move |driver, context, deadline, call| {
-            try_acquire(&driver, context, call, deadline, choice, Caller::Trying)
+            try_acquire(driver, context, call, deadline, choice, Caller::Trying, |_| false)
         })
         .counted(&self.instruments, |counts, outcome| {
             counts.count_decision(labels::Decision::of(outcome, |allowed| *allowed));
@@ -224,10 +224,8 @@ impl RateLimiter {
     pub fn check(&self, permits: u64) -> Op<Decision> {
         let choice = self.on_unreachable;
         self.limit(permits, self.fallback_decision(), move |driver, context, deadline, call| {
-            try_acquire(&driver, context, call, deadline, choice, |answer| Caller::Checking {
-                answer,
-                permits,
-            })
+            let caller = |answer| Caller::Checking { answer, permits };
+            try_acquire(driver, context, call, deadline, choice, caller, |refusal| refusal)
         })
         .counted(&self.instruments, |counts, outcome| {
             counts.count_decision(labels::Decision::of(outcome, |it| it.allowed));
@@ -320,7 +318,10 @@ impl RateLimiter {
             }
             let given = context.clone();
             let verdict = match deadline {
-                Deadline::Once => return Ok(bound_single_try(context, deadline, choice, verdict)),
+                Deadline::Once => {
+                    let refusal = move |context: &Context| Err(refused(&driver, context, permits));
+                    return Ok(bound_single_try(context, deadline, choice, verdict, refusal));
+                }
                 Deadline::Never | Deadline::At(_) => deadline.race(context.runtime(), verdict, move || {
                     waits.timeout(budget);
                     deadline_error(&driver, &given, permits, budget, choice)

@@ -7,6 +7,7 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt;
 use parking_lot::Mutex;
 
 use super::RateLimiter;
@@ -116,8 +117,9 @@ impl PermitReservation {
     /// - At the estimate, no request is sent.
     /// - Above it, the excess counts from now for one period, even beyond the limit.
     ///
-    /// The default timeout is a quarter of the session timeout. If no server responds, and the limiter's
-    /// [`on_unreachable`](RateLimiter::on_unreachable) is `Allow` or `Deny`, the call succeeds and the estimate may stand.
+    /// The default timeout is a quarter of the session timeout. If the limiter's
+    /// [`on_unreachable`](RateLimiter::on_unreachable) is `Allow` or `Deny`, the call succeeds at its timeout. If no server
+    /// responds, the estimate may then stand. Under contention, the settlement goes on in the background for up to a session timeout.
     ///
     /// # Errors
     /// `INVALID_ARGUMENT` if the reservation is already settled; `INDETERMINATE` if the request was sent and not answered, after which it
@@ -144,10 +146,32 @@ impl PermitReservation {
                     Deadline::after(Some(context.supervisor().session_timeout() / TRY_TIMEOUT_DIVISOR))
                 }
             };
-            let runtime = context.runtime().clone();
+            let (runtime, timeout) = (context.runtime().clone(), deadline.timeout());
+            let has_fallback = choice != OnUnreachable::Raise;
+            // With a fallback, the caller never learns that its settlement was withdrawn. So let it outlast the call, or contention
+            // would leave an excess uncounted.
+            let end = match has_fallback {
+                true => Deadline::after(Some(timeout.max(context.supervisor().session_timeout()))),
+                false => deadline,
+            };
+            let (client, amounts) = (context.clone(), (reserved, used));
+            let mut settling = Box::pin(async move {
+                let settled = driver.settle(&client, end, choice, &grant, amounts).await;
+                (settled, grant)
+            });
             Ok(spawned(&runtime, async move {
-                match driver.settle(&context, deadline, choice, &grant, (reserved, used)).await {
-                    Err(error) if error.is_outage() && choice != OnUnreachable::Raise => {
+                let patience = if has_fallback { deadline } else { Deadline::Never };
+                let Some((settled, grant)) = patience.run(&mut settling).await else {
+                    match choice.is_answering(&context, timeout) {
+                        true => drop(context.spawn(settling.map(drop))),
+                        false => note_degraded(choice == OnUnreachable::Allow),
+                    }
+                    return Ok(());
+                };
+                match settled {
+                    Err(error)
+                        if has_fallback && (error.is_outage() || error.code() == ErrorCode::Timeout) =>
+                    {
                         note_degraded(choice == OnUnreachable::Allow);
                         Ok(())
                     }

@@ -9,6 +9,8 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use crate::util::time::BootInstant;
+
 /// The number of checks after which an unanswered request is overdue. Counting checks instead of time lets a process that was
 /// paused first read the responses that have arrived meanwhile.
 const MAX_CHECKS: usize = 4;
@@ -29,6 +31,11 @@ pub(super) struct Traffic {
     waiting: AtomicU64,
     /// The nanoseconds that the last write took, or 0 before the first.
     write_latency: AtomicU64,
+    /// When the link began to wait for its next response, in nanoseconds since boot. Valid only while `waiting` is not 0.
+    waiting_since: AtomicU64,
+    /// When the last answered request was sent, and when its response arrived, in nanoseconds since boot.
+    last_sent: AtomicU64,
+    last_received: AtomicU64,
 }
 
 /// The value of `Traffic::sent` at each of the last few checks, oldest first.
@@ -46,11 +53,30 @@ pub(super) enum TrafficStatus {
 }
 
 impl Traffic {
-    /// Counts a request as sent now. It counts as abandoned if the returned value is dropped before it is
+    /// Counts a request as sent `now`. It counts as abandoned if the returned value is dropped before it is
     /// [answered](PendingRequest::answered).
-    pub(super) fn begin(&self) -> PendingRequest<'_> {
+    pub(super) fn begin(&self, now: BootInstant) -> PendingRequest<'_> {
+        // Store the time first, so that no reader combines the new count with an old time.
+        if self.waiting.load(Ordering::Acquire) == 0 {
+            self.waiting_since.store(now.as_nanos(), Ordering::Relaxed);
+        }
         self.waiting.fetch_add(1, Ordering::AcqRel);
         PendingRequest { traffic: self, number: self.sent.fetch_add(1, Ordering::AcqRel) + 1 }
+    }
+
+    pub(super) fn note_response(&self, sent: BootInstant, received: BootInstant) {
+        self.last_sent.store(sent.as_nanos(), Ordering::Relaxed);
+        self.last_received.store(received.as_nanos(), Ordering::Relaxed);
+        self.waiting_since.store(received.as_nanos(), Ordering::Relaxed);
+    }
+
+    /// Returns whether the link has been waiting for a response for `limit`, or has received one that slow within that time.
+    pub(super) fn is_slower_than(&self, limit: Duration, now: BootInstant) -> bool {
+        let is_waiting = self.waiting.load(Ordering::Acquire) > 0;
+        let [since, sent, received] = [&self.waiting_since, &self.last_sent, &self.last_received]
+            .map(|time| BootInstant::from_nanos(time.load(Ordering::Relaxed)));
+        is_waiting && since.until(now) >= limit
+            || sent.until(received) >= limit && received.until(now) < limit
     }
 
     pub(super) fn awaits_response(&self) -> bool {
@@ -117,10 +143,10 @@ mod tests {
     fn a_request_is_overdue_after_four_checks_although_later_ones_are_abandoned() {
         let (traffic, mut checks) = (Traffic::default(), CheckHistory::default());
         assert_eq!(traffic.check(&mut checks), TrafficStatus::Normal);
-        let first = traffic.begin();
+        let first = traffic.begin(BootInstant::BOOT);
         let mut high_water = Vec::new();
         for _ in 0..5 {
-            drop(traffic.begin());
+            drop(traffic.begin(BootInstant::BOOT));
             high_water.push(traffic.check(&mut checks));
         }
         assert_eq!(
@@ -137,19 +163,34 @@ mod tests {
     }
 
     #[test]
+    fn only_the_wait_for_a_response_makes_a_link_slow() {
+        let (traffic, at) = (Traffic::default(), |millis| BootInstant::BOOT + Duration::from_millis(millis));
+        let is_slow = |now| traffic.is_slower_than(Duration::from_millis(100), at(now));
+        assert!(!is_slow(1000));
+        let request = traffic.begin(at(1000));
+        assert_eq!([1099, 1100].map(is_slow), [false, true]);
+        traffic.note_response(at(1000), at(1150));
+        drop(request);
+        assert_eq!([1249, 1250].map(is_slow), [true, false]);
+        let _pipelined = [2000, 2000].map(|now| traffic.begin(at(now)));
+        traffic.note_response(at(2000), at(2020));
+        assert_eq!([2119, 2120].map(is_slow), [false, true]);
+    }
+
+    #[test]
     fn an_answer_proves_that_earlier_requests_were_answered() {
         let (traffic, mut checks) = (Traffic::default(), CheckHistory::default());
-        drop(traffic.begin());
+        drop(traffic.begin(BootInstant::BOOT));
         assert_eq!(flows(&traffic, &mut checks, 2), [TrafficStatus::Unknown; 2]);
-        traffic.begin().answered();
+        traffic.begin(BootInstant::BOOT).answered();
         assert_eq!(flows(&traffic, &mut checks, 8), [TrafficStatus::Normal; 8]);
     }
 
     #[test]
     fn an_overdue_request_is_noticed_behind_one_with_a_higher_number() {
         let (traffic, mut checks) = (Traffic::default(), CheckHistory::default());
-        let last = traffic.begin();
-        traffic.begin().answered();
+        let last = traffic.begin(BootInstant::BOOT);
+        traffic.begin(BootInstant::BOOT).answered();
         assert_eq!(
             flows(&traffic, &mut checks, 5),
             [[TrafficStatus::Normal; 4].as_slice(), &[TrafficStatus::Stuck]].concat()

@@ -9,6 +9,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::caller::{Caller, Grant, Verdict};
 use super::early_calls::EarlyCalls;
+use super::limit_warnings::LimitWarnings;
 use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -41,6 +42,7 @@ pub(crate) struct Driver {
     path: ZnodePath,
     ledger: Arc<Ledger<LimiterNode>>,
     scheduler: Mutex<Scheduler>,
+    warnings: Arc<LimitWarnings>,
     /// Notified when there may be something to do.
     wake: Notify,
     /// Set while the client is closing. Dropping it tells the close that the task has ended.
@@ -48,10 +50,15 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
-    pub(super) fn new(path: &ZnodePath, ledger: Arc<Ledger<LimiterNode>>, scheduler: Scheduler) -> Driver {
+    pub(super) fn new(
+        path: &ZnodePath,
+        ledger: Arc<Ledger<LimiterNode>>,
+        scheduler: Scheduler,
+        warnings: Arc<LimitWarnings>,
+    ) -> Driver {
         let (scheduler, stopped) = (Mutex::new(scheduler), Mutex::default());
         let early_calls = EarlyCalls::default();
-        Driver { early_calls, path: path.clone(), ledger, scheduler, wake: Notify::new(), stopped }
+        Driver { early_calls, path: path.clone(), ledger, scheduler, warnings, wake: Notify::new(), stopped }
     }
 
     /// Returns whether the limiter was not used for a while.
@@ -59,9 +66,9 @@ impl Driver {
         self.ledger.is_idle()
     }
 
-    /// Returns whether a request has been pending for at least `time`.
-    pub(crate) fn has_request_older_than(&self, time: Duration) -> bool {
-        self.scheduler.lock().request_started().is_some_and(|since| since.elapsed() >= time)
+    /// Returns whether a request is pending.
+    pub(crate) fn has_request(&self) -> bool {
+        self.scheduler.lock().has_request()
     }
 
     /// Returns the state that the client must remember after dropping this idle driver, or `None` if there is none.
@@ -95,7 +102,7 @@ impl Driver {
         let now = now(context);
         let mut scheduler = self.scheduler.lock();
         scheduler.note_rollbacks(context.supervisor().rollbacks());
-        scheduler.note_call(limit, role)?;
+        scheduler.note_call(limit, role, permits, BootInstant::now);
         scheduler.update_offer(BootInstant::now);
         scheduler.check_permits(permits, now.instant)?;
         let verdict = match (scheduler.try_answer(permits, wait_limit, now), now.leader) {
@@ -211,13 +218,13 @@ impl Driver {
     }
 
     /// Builds the [`Decision`] for a call that asked for `permits`. `allowed` tells whether they were granted.
-    fn decision(&self, context: &Context, permits: u64, allowed: bool) -> Decision {
+    pub(crate) fn decision(&self, context: &Context, permits: u64, allowed: bool) -> Decision {
         let now = now(context);
         self.scheduler.lock().decision(permits, allowed, now)
     }
 
     /// Returns the time after which a refused caller should ask for `permits` again, if it is known.
-    pub(crate) fn retry_after(&self, context: &Context, permits: u64) -> Option<Duration> {
+    fn retry_after(&self, context: &Context, permits: u64) -> Option<Duration> {
         let now = now(context);
         self.scheduler.lock().retry_after(permits, now)
     }
@@ -303,12 +310,8 @@ impl Driver {
         let result = update(&mut scheduler);
         let (limit, offer) = (scheduler.limit(), scheduler.offer());
         drop(scheduler);
-        let Some(Offer { limit: own, .. }) = offer.filter(|_| !limit.is_same(&before)) else { return result };
-        if limit.is_same(&own) {
-            tracing::info!(node = self.path.as_str(), %limit, "the limit of this client is in force again");
-        } else {
-            let path = self.path.as_str();
-            tracing::warn!(node = path, %limit, %own, "another client or an update has set another limit");
+        if let Some(offer) = offer.filter(|_| !limit.is_same(&before)) {
+            self.warnings.log_change(&self.path, limit, offer.limit);
         }
         result
     }

@@ -7,6 +7,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use super::driver::Driver;
+use super::limit_warnings::LimitWarnings;
 use super::scheduler::{IdleState, Scheduler};
 use crate::context::{Context, PerClient};
 use crate::ledger::{Ledgers, when_idle};
@@ -24,6 +25,7 @@ pub(crate) struct Drivers {
     /// The time at which the client was made.
     made: BootInstant,
     known: Arc<Mutex<DriverTable>>,
+    warnings: Arc<LimitWarnings>,
 }
 
 #[derive(Debug, Default)]
@@ -68,7 +70,7 @@ impl PerClient for Drivers {
             // Bound the wait. Permits that are not returned in time are lost, like those of a client that dies.
             let _bounded = tokio::time::timeout(patience, stopped).await;
         });
-        Drivers { ledgers, made: context.created(), known }
+        Drivers { ledgers, made: context.created(), known, warnings: Arc::default() }
     }
 }
 
@@ -86,7 +88,12 @@ impl Drivers {
         }
         let new = || Scheduler::new(Offer { limit, made: self.made });
         let scheduler = known.idle.remove(path).map_or_else(new, Scheduler::resumed);
-        let driver = Arc::new(Driver::new(path, self.ledgers.ledger(path, &LimiterNode), scheduler));
+        let driver = Arc::new(Driver::new(
+            path,
+            self.ledgers.ledger(path, &LimiterNode),
+            scheduler,
+            self.warnings.clone(),
+        ));
         known.drivers.insert(path.clone(), driver.clone());
         driver
     }

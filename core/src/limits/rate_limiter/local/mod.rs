@@ -1,10 +1,10 @@
 //! One client's side of a rate limiter: its callers, the permits that it has, and the task that asks for more.
 
-mod alternation;
 mod caller;
 mod driver;
 mod drivers;
 mod early_calls;
+mod limit_warnings;
 mod permit_cache;
 mod prefetch;
 mod scheduler;

@@ -221,8 +221,8 @@ pub(crate) struct Parts(pub(super) u8);
 
 impl Parts {
     pub(super) const NONE: Parts = Parts(0);
-    const PERMITS: Parts = Parts(1);
-    const PER: Parts = Parts(2);
+    pub(super) const PERMITS: Parts = Parts(1);
+    pub(super) const PER: Parts = Parts(2);
     const BURST: Parts = Parts(4);
     pub(super) const ALL: Parts = Parts(7);
 
@@ -235,7 +235,7 @@ impl Parts {
         self.has(Parts::PERMITS) && self.has(Parts::PER)
     }
 
-    fn has(self, part: Parts) -> bool {
+    pub(super) fn has(self, part: Parts) -> bool {
         self.0 & part.0 != 0
     }
 }

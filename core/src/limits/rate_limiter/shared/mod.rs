@@ -18,6 +18,7 @@ pub(crate) use estimates::near_until;
 pub(crate) use history::History;
 pub(crate) use limit::{Limit, LimitChange, MAX_PERMITS};
 pub(crate) use node::{LimiterNode, describe, expiry};
+pub(crate) use renewal::OFFER_LIFETIME;
 pub(crate) use request::{Command, Deferred, Demand, Request, RequestOutcome, WaitLimit, micros};
 pub(crate) use reservations::Reservations;
 pub(crate) use slot::{Slot, SlotStatus, Usage};

@@ -7,6 +7,8 @@
 //! By chance, one in 10,000 writes of an earlier release looks like a lapsed offer. The offer's client restores it with its next
 //! request.
 
+use std::time::Duration;
+
 const SECOND: i64 = 1_000_000;
 
 /// Once the offer is this many seconds old, a client writes the node just to renew it.
@@ -15,6 +17,9 @@ pub(super) const RENEW_AFTER: i64 = 5;
 /// The age at which an offer lapses, in seconds. It must exceed the longest gap between renewals: a client whose callers are all
 /// waiting sends a request only every ten seconds, and renews only offers older than [`RENEW_AFTER`].
 pub(super) const LAPSE_AFTER: i64 = 20;
+
+/// [`LAPSE_AFTER`] as a duration.
+pub(crate) const OFFER_LIFETIME: Duration = Duration::from_secs(LAPSE_AFTER as u64);
 
 /// By how many microseconds the stored time of a write can precede the real one.
 pub(super) const MAX_TIMESTAMP_LAG: i64 = 13_000;

@@ -109,7 +109,7 @@ impl Reservations {
                 }
                 (Role::Fallback, _) => next.offer_at(request.offer.limit, 0, now) || has_moved,
                 (Role::Placeholder, Some(_)) if !next.has_complete_limit() => {
-                    return Err(no_limit("take permits from"));
+                    return Err(next.no_limit("take permits from"));
                 }
                 (Role::Placeholder, _) => has_moved,
             },
@@ -188,6 +188,19 @@ impl Reservations {
     /// Returns whether a program or an update has given the node both permits and a period.
     fn has_complete_limit(&self) -> bool {
         self.configuration.is_some_and(|configuration| configuration.named.is_none_or(Parts::are_complete))
+    }
+
+    /// Returns the error of an `action` that needs a complete limit. It names what is missing.
+    fn no_limit(&self, action: &str) -> Error {
+        let named = self.configuration.and_then(|configuration| configuration.named).unwrap_or(Parts::NONE);
+        let lack = match (named.has(Parts::PERMITS), named.has(Parts::PER)) {
+            (true, _) => "whose stored limit has permits but no period; update its period too, or",
+            (_, true) => "whose stored limit has a period but no permits; update its permits too, or",
+            _ => "that has no stored limit;",
+        };
+        let problem =
+            format!("cannot {action} a rate limiter {lack} make the limiter with its permits and period");
+        Error::new(ErrorCode::InvalidArgument, problem)
     }
 
     fn has_offer(&self, offer: &Offer) -> bool {
@@ -319,13 +332,6 @@ pub(super) fn counted_until(slot: Slot, index: usize, window: &Window) -> i64 {
         // lengthened slot in full would block it.
         _ => slot.until.min(slot.start.saturating_add(window.length() / SLOTS_PER_WINDOW)),
     }
-}
-
-fn no_limit(action: &str) -> Error {
-    let problem = format!(
-        "cannot {action} a rate limiter that has no stored limit; make the limiter with its permits and period"
-    );
-    Error::new(ErrorCode::InvalidArgument, problem)
 }
 
 #[cfg(test)]

@@ -145,10 +145,8 @@ impl Scheduler {
     /// Returns whether to send a request to prefetch permits: the `spare` permits in the cache are running low, and the node has
     /// more.
     pub(super) fn needs_prefetch(&self, now: Now, spare: u64) -> bool {
-        let known = now
-            .leader
-            .zip(self.known_state(now.instant))
-            .filter(|_| self.request_started.is_none() && !self.is_closing);
+        let known =
+            now.leader.zip(self.known_state(now.instant)).filter(|_| !self.has_request && !self.is_closing);
         let Some((leader, reservations)) = known else { return false };
         let is_short_of = |amount| spare * 2 < amount;
         if reservations.free_from(1) <= leader.latest {

@@ -104,8 +104,8 @@ pub(super) struct Scheduler {
     next_ticket: u64,
     /// The time at which permits were reserved last.
     served: Option<Instant>,
-    /// When the request in flight was started, or `None` if there is none.
-    request_started: Option<Instant>,
+    /// `true` while a request is pending.
+    has_request: bool,
     has_driver: bool,
     /// `true` once the client is closing. All cached permits are then returned to the node.
     is_closing: bool,
@@ -133,7 +133,7 @@ impl Scheduler {
             lookahead: horizon(&limit),
             next_ticket: 0,
             served: None,
-            request_started: None,
+            has_request: false,
             has_driver: false,
             is_closing: false,
             clock: None,
@@ -146,8 +146,8 @@ impl Scheduler {
         self.limit
     }
 
-    pub(super) fn request_started(&self) -> Option<Instant> {
-        self.request_started
+    pub(super) fn has_request(&self) -> bool {
+        self.has_request
     }
 
     /// Fails with `INVALID_ARGUMENT` if `permits` is known to exceed the burst, or with `CLOSED` if the client is closing.
@@ -210,7 +210,7 @@ impl Scheduler {
             self.has_driver = waits || needs_prefetch || (held > 0 && now.leader.is_some());
             return self.has_driver.then_some(Wake::Start);
         }
-        let may_ask = waits && self.request_started.is_none() && held * 2 <= self.quota();
+        let may_ask = waits && !self.has_request && held * 2 <= self.quota();
         (may_ask || needs_prefetch).then_some(Wake::Notify)
     }
 
@@ -234,17 +234,11 @@ impl Scheduler {
                 &mut verdicts,
             );
         }
-        let request = if self.request_started.is_some() {
-            None
-        } else {
-            self.next_request(now, clients, &mut verdicts)
-        };
-        if request.is_some() {
-            self.request_started = Some(now.instant);
-        }
+        let request = if self.has_request { None } else { self.next_request(now, clients, &mut verdicts) };
+        self.has_request |= request.is_some();
         let next_change = now.leader.and_then(|leader| self.next_change(leader));
         let wake_after = next_change.into_iter().chain(self.until_poll(now.instant)).min();
-        let is_idle = self.waiters.is_empty() && self.request_started.is_none() && wake_after.is_none();
+        let is_idle = self.waiters.is_empty() && !self.has_request && wake_after.is_none();
         self.has_driver = !is_idle;
         Step { verdicts, request, wake_after, is_idle }
     }
@@ -267,7 +261,7 @@ impl Scheduler {
         instant: Instant,
         random: f64,
     ) -> Vec<(Caller, Verdict)> {
-        self.request_started = None;
+        self.has_request = false;
         let mut verdicts = Vec::new();
         match outcome {
             Ok(reservation) => {
@@ -318,7 +312,7 @@ impl Scheduler {
 
     /// Fails all waiters, because the driver stops and no answer will come.
     pub(super) fn close(&mut self, error: &Error) -> Vec<(Caller, Verdict)> {
-        (self.request_started, self.has_driver) = (None, false);
+        (self.has_request, self.has_driver) = (false, false);
         self.waiters.drain(..).map(|waiter| (waiter.caller, Verdict::Failed(error.clone()))).collect()
     }
 

@@ -2,13 +2,14 @@
 //!
 //! The waiters of a client share its permits, so the offer must suit them all. It is the strictest among the limit of the last call
 //! and those of the callers that still wait.
+//!
+//! A new period applies at once, as when a user changes plans. But if the calls return to a period that they have left within
+//! [`OFFER_LIFETIME`], two handles are in use. Their limits then apply together, as those of two clients do.
 
 use std::ops::Range;
 
 use super::Scheduler;
-use crate::error::Result;
-use crate::limits::rate_limiter::local::alternation::Alternation;
-use crate::limits::rate_limiter::shared::{Limit, Offer, Reservations, Role};
+use crate::limits::rate_limiter::shared::{Limit, OFFER_LIFETIME, Offer, Reservations, Role};
 use crate::util::time::BootInstant;
 
 /// The limits of the calls that had numbers of their own.
@@ -18,13 +19,16 @@ pub(super) struct CallLimits {
     last: Option<(Limit, u64)>,
     /// Earlier limits whose callers may still wait, with their tickets.
     earlier: Vec<(Limit, Range<u64>)>,
-    alternation: Alternation,
+    /// The limits with other periods that the calls have left lately, and when.
+    left: Vec<(Limit, BootInstant)>,
+    /// Whether the last change of the period was a return to one of those.
+    has_returned: bool,
 }
 
 impl CallLimits {
     /// Returns these limits for a scheduler that has issued no tickets.
     pub(super) fn without_tickets(&self) -> CallLimits {
-        CallLimits { last: self.last.map(|(limit, _)| (limit, 0)), earlier: Vec::new(), ..*self }
+        CallLimits { last: self.last.map(|(limit, _)| (limit, 0)), earlier: Vec::new(), ..self.clone() }
     }
 }
 
@@ -34,16 +38,19 @@ impl Scheduler {
         (self.role == Role::Own).then_some(self.offer)
     }
 
-    /// Notes the numbers of a call for permits.
-    ///
-    /// # Errors
-    /// `INVALID_ARGUMENT` if the client keeps alternating between two periods.
-    pub(in crate::limits::rate_limiter) fn note_call(&mut self, limit: Limit, role: Role) -> Result<()> {
+    /// Notes the numbers of a call for `permits`.
+    pub(in crate::limits::rate_limiter) fn note_call(
+        &mut self,
+        limit: Limit,
+        role: Role,
+        permits: u64,
+        now: impl Fn() -> BootInstant,
+    ) {
         if role != Role::Own {
             if self.role != Role::Own {
                 (self.offer.limit, self.role) = (limit, role);
             }
-            return Ok(());
+            return;
         }
         let calls = &mut self.call_limits;
         let (last, first) = *calls.last.get_or_insert((limit, self.next_ticket));
@@ -51,7 +58,14 @@ impl Scheduler {
             calls.earlier.push((last, first..self.next_ticket));
             calls.last = Some((limit, self.next_ticket));
         }
-        calls.alternation.note(last, limit)
+        calls.left.retain(|(_, since)| since.until(now()) < OFFER_LIFETIME);
+        if last.given_per() != limit.given_per() {
+            calls.has_returned =
+                calls.left.extract_if(.., |(left, _)| left.given_per() == limit.given_per()).count() > 0;
+            calls.left.push((last, now()));
+        }
+        // A call that exceeds the burst of another handle could never be granted under both limits.
+        calls.has_returned &= calls.left.iter().all(|(left, _)| permits <= left.burst);
     }
 
     /// Adapts the offer to the calls. A change of the limit counts as made `now`.
@@ -61,8 +75,9 @@ impl Scheduler {
             let first = self.waiters.partition_point(|waiter| waiter.ticket < tickets.start);
             self.waiters.get(first).is_some_and(|waiter| tickets.contains(&waiter.ticket))
         });
-        let limit =
-            self.call_limits.earlier.iter().fold(last, |limit, (earlier, _)| limit.stricter(*earlier));
+        let CallLimits { earlier, left, has_returned, .. } = &self.call_limits;
+        let in_use = left.iter().filter(|_| *has_returned).map(|(limit, _)| *limit);
+        let limit = earlier.iter().map(|(limit, _)| *limit).chain(in_use).fold(last, Limit::stricter);
         let before = self.offer().map(|offer| offer.limit);
         if before == Some(limit) {
             return;

@@ -307,7 +307,7 @@ fn a_waiter_causes_a_request_for_the_time_while_it_is_unknown() {
 fn an_error_fails_only_the_waiters_without_reserved_permits() {
     let mut simulation = Simulation::new(1);
     let mut covered = [(); 2].map(|()| simulation.call(1, WaitLimit::Endless));
-    simulation.scheduler.request_started = Some(simulation.began);
+    simulation.scheduler.has_request = true;
     let (sender, mut failed) = oneshot::channel();
     simulation.scheduler.enqueue(1, WaitLimit::Endless, Caller::Trying(sender));
     let error = Error::new(ErrorCode::BadData, "for the test");
@@ -367,7 +367,7 @@ fn a_slot_is_void_after_a_limit_was_changed_and_changed_back() {
         for (permits, millis) in [(2, 1), (1, 2)] {
             own.now = START + millis * MS;
             own.scheduler = Scheduler::new(Offer { limit: limit(permits), made: boot_time(own.now) });
-            own.scheduler.note_call(limit(permits), Role::Own).unwrap();
+            own.scheduler.note_call(limit(permits), Role::Own, 1, BootInstant::now);
             own.scheduler.update_offer(BootInstant::now);
             own.call(2, WaitLimit::None);
         }

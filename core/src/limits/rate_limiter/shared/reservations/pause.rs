@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use super::{Reservations, no_limit};
+use super::Reservations;
 use crate::error::{Error, ErrorCode, Result};
 use crate::limits::rate_limiter::shared::configuration::LIMIT_CHANGE_GRACE;
 use crate::limits::rate_limiter::shared::limit::Limit;
@@ -33,9 +33,9 @@ impl Reservations {
         now: LeaderTimeRange,
     ) -> Result<()> {
         if !self.has_complete_limit() {
-            self.offer_at(fallback.ok_or_else(|| no_limit("pause"))?, 0, now);
+            self.offer_at(fallback.ok_or_else(|| self.no_limit("pause"))?, 0, now);
         }
-        let Some(configuration) = &mut self.configuration else { return Err(no_limit("pause")) };
+        let Some(configuration) = &mut self.configuration else { return Err(self.no_limit("pause")) };
         let end = now.latest.saturating_add(micros(duration));
         if end <= configuration.in_force.length() {
             let problem =
