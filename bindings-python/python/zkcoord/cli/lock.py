@@ -26,7 +26,7 @@ exit code. After a signal or a loss, it waits for the command's descendants too.
 The command gets the fencing token in ZKCOORD_TOKEN and the lock's path in ZKCOORD_LOCK. It
 runs in its own process group, and signals are forwarded to it. If the lock is about to be lost,
 the group gets SIGTERM, and then SIGKILL before anyone else can acquire the lock. On Linux, so
-do descendants in other groups, as under timeout(1), unless they have called setsid.
+do descendants in other groups, as under timeout(1) or su -c, unless they are daemons.
 
 With --any, it holds whichever of the paths is free first. Callers are served in order.
 """
@@ -186,7 +186,7 @@ def _acquire_any(
     given: argparse.Namespace, out: Console, client: Client, deadline: float | None
 ) -> tuple[str, Guard]:
     mutexes = [client.mutex(path, scheme=given.scheme) for path in given.paths]
-    # If connecting has used up the timeout, take one short chance. A timeout of 0 would try all paths, however long that takes.
+    # If connecting has used up the timeout, allow a moment more. With 0, all paths would be tried in turn.
     timeout = given.timeout and (_remaining(deadline) or _LAST_CHANCE)
     with Progress(given, given.paths, out, client):
         index, guard = acquire_any(mutexes, timeout)

@@ -9,34 +9,38 @@ use futures_util::future::{join, join_all};
 
 use crate::context::Context;
 use crate::locks::guard::Guard;
-use crate::locks::queue::node_name::belong_to_same_client;
+use crate::locks::queue::node_name::{ContenderName, belong_to_same_client};
 use crate::path::{ZnodePath, split};
 
 /// The pauses between the listings. They are bounded, because two unrelated calls of one client can look like a rival.
 const PAUSES_IN_MILLIS: [u64; 8] = [1, 2, 4, 8, 16, 32, 64, 128];
 
-/// Waits until no rival is left at `taken`, or for a quarter of a second. The try has `acquired` the locks at `earlier`.
-pub(super) async fn withdrawn(
+/// Returns whether `taken` has become free, after waiting up to a quarter of a second for any rival to withdraw. The try has
+/// `acquired` the locks at `earlier`.
+pub(super) async fn has_withdrawn(
     context: &Context,
     earlier: &[ZnodePath],
     acquired: &[Guard],
     taken: &ZnodePath,
-) {
-    for pause in PAUSES_IN_MILLIS {
-        let Some(link) = context.supervisor().session_now().and_then(|session| session.linked_now()) else {
-            return;
-        };
-        let listings = earlier.iter().map(|path| link.children_grouped(path));
-        let (ahead, listings) = join(link.children_grouped(taken), join_all(listings)).await;
-        let Ok(ahead) = ahead else { return };
+) -> bool {
+    let link = context.supervisor().session_now().and_then(|session| session.linked_now());
+    let Some(link) = link else { return false };
+    for (number, pause) in PAUSES_IN_MILLIS.into_iter().enumerate() {
+        let listings = join_all(earlier.iter().map(|path| link.children_grouped(path)));
+        let (listings, Ok(ahead)) = join(listings, link.children_grouped(taken)).await else { return false };
+        if !ahead.iter().any(|name| ContenderName::parse(name).is_some()) {
+            return true;
+        }
         let has_rival = listings.iter().zip(acquired).any(|(names, guard)| {
             let mut behind =
                 names.iter().flat_map(|names| names.iter()).filter(|name| *name != split(guard.node()).1);
             behind.any(|name| ahead.iter().any(|later| belong_to_same_client(name, later) && name < later))
         });
-        if !has_rival {
-            return;
+        // Don't trust the first listing. A rival's earlier node comes a round trip late if its directory was missing.
+        if !has_rival && number > 0 {
+            return false;
         }
         tokio::time::sleep(Duration::from_millis(pause)).await;
     }
+    false
 }
