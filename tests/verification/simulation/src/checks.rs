@@ -46,6 +46,8 @@ checks! {
     // reconnects.rs
     ReconnectingSettles, ReplacedLeaderLosesNothing, ShortGapNeedsNoFallback, FallbackIsImmediate,
     AttemptsAreBounded, IdleSessionOutlastsAnEmptyServer, OneConnectionIsLeft, SlowAttemptHoldsUpNoOther,
+    // contention.rs
+    ContentionIsNoOutage, FloodedLimitIsKept, OneOfTwoTriesWins,
     // controlled_jobs.rs
     NoStartWhilePaused, TriggerIsNotDoubled, TriggerIsNotLost, TriggerWakesAReplica, AttemptsAreLimited,
     AttemptsBackOff, RunKnowsItsTime, TriggeredRunSurvivesAStop, UnsuccessfulRunIsVisible,

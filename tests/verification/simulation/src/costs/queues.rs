@@ -1,5 +1,7 @@
 //! The cost of calls that wait for each other in one client, and of calls for many paths.
 
+use std::time::Duration;
+
 use futures_util::future::try_join_all;
 use zkcoord::{AcquireOptions, Client, Guard, Op, Result};
 use zkcoord_memory_server::ensemble::{Config, Millis};
@@ -42,6 +44,13 @@ pub fn print() {
     for count in [2, 20, 200, 2000] {
         print_free(&format!("multi-mutex of {count}"), move |client| {
             hold(client.multi_mutex((0..count).map(|number| format!("/accounts/{number}"))).acquire())
+        });
+    }
+    for count in [2, 600] {
+        print_free(&format!("try of a multi-mutex of {count}"), move |client| {
+            let locks = client.multi_mutex((0..count).map(|number| format!("/accounts/{number}")));
+            // With a timeout of 0, an acquire is a try.
+            hold(locks.acquire().timeout(Duration::ZERO))
         });
     }
 }

@@ -4,6 +4,7 @@ mod bursts;
 pub mod call_order;
 mod coincidences;
 mod connections;
+mod contention;
 mod controlled_jobs;
 mod counter;
 mod crash_loop;
@@ -99,6 +100,8 @@ const ALL: &[Choice] = &[
     ("overruns", |plan| Arc::new(overruns::Overruns::new(plan))),
     ("connections", |_| Arc::new(connections::Connections)),
     ("coincidences", |_| Arc::new(coincidences::Coincidences)),
+    ("flood", |_| Arc::new(contention::Contention::Flood)),
+    ("tries", |_| Arc::new(contention::Contention::Tries)),
     ("short-lived", |plan| Arc::new(short_lived::ShortLived::new(plan))),
     (nested::NAME, |_| Arc::new(nested::Nested::default())),
     ("counter", |_| Arc::new(counter::Counters::new())),
