@@ -192,6 +192,10 @@ typedef enum {
      * A bug in zkcoord. The message gives the details.
      */
     ZKCOORD_STATUS_INTERNAL = 17,
+    /**
+     * A job that does not recur is not done, and it is not the caller's turn. The message says why.
+     */
+    ZKCOORD_STATUS_NOT_DONE = 18,
 } zkcoord_status;
 
 /**
@@ -2534,7 +2538,7 @@ ZKCOORD_API void zkcoord_once_options_free(zkcoord_once_options *options);
  *
  * While it is the caller's turn, no other client runs the job. If the turn and its guard are freed without
  * zkcoord_turn_succeed(), the run has failed, and the next client that asks runs the job, unless a run counts from its
- * start.
+ * start. Without zkcoord_turn_start() either, that prints a warning.
  */
 typedef struct zkcoord_turn zkcoord_turn;
 
@@ -2552,10 +2556,11 @@ ZKCOORD_API zkcoord_guard *zkcoord_turn_guard(const zkcoord_turn *turn);
 
 /**
  * Returns why it is not the caller's turn: "running" if another client runs the job, "done" if it has been run, "paused",
- * or with a limit of attempts "backing_off" or "given_up". Returns NULL if it is the caller's turn, and for NULL. Valid
+ * "backing_off" after a failure, or "given_up" after its last attempt. Returns NULL if it is the caller's turn, and for NULL. Valid
  * until the end of the process.
  */
-ZKCOORD_API const char *zkcoord_turn_why(const zkcoord_turn *turn);
+ZKCOORD_API
+const char *zkcoord_turn_why(const zkcoord_turn *turn);
 
 /**
  * Returns the identity of the client that runs, has run or has paused the job; see zkcoord_options_set_identity(). Returns
@@ -2762,6 +2767,10 @@ zkcoord_status zkcoord_once_new_with_options(const zkcoord_client *client,
  * fails or dies. With a negative timeout it waits at most until the next run is due, and with 0 not at all. A call up to a
  * minute before a scheduled time first waits for that time, if its timeout allows that.
  *
+ * With a negative timeout, at most eight calls wait for one run of a recurring job, and the others skip it. Such a call takes
+ * over 10 s after a failure, and at once after a planned stop. Closing the client ends any wait for a recurring job with a
+ * skip.
+ *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the servers do not answer in time, with ZKCOORD_STATUS_BAD_DATA if the job's
  * record was written by another program, and with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the
  * server refuses. With a negative timeout, it fails with ZKCOORD_STATUS_CONNECTION_LOST if no server answers for the
@@ -2787,6 +2796,32 @@ zkcoord_status zkcoord_once_begin_async(const zkcoord_once *once,
                                         zkcoord_destroy_fn destroy,
                                         zkcoord_op **op,
                                         zkcoord_error **err);
+
+/**
+ * Like zkcoord_once_begin(), for a program that needs the work of a job that does not recur, such as a migration.
+ *
+ * Fails with ZKCOORD_STATUS_NOT_DONE instead of skipping such a job, unless it is done. With a timeout of 0, it also skips
+ * one that runs elsewhere or backs off.
+ */
+ZKCOORD_API
+ZKCOORD_MUST_USE
+zkcoord_status zkcoord_once_begin_checked(const zkcoord_once *once,
+                                          int64_t timeout_ms,
+                                          zkcoord_turn **out,
+                                          zkcoord_error **err);
+
+/**
+ * The asynchronous form of zkcoord_once_begin_checked().
+ * `done` receives the new turn.
+ */
+ZKCOORD_API
+zkcoord_status zkcoord_once_begin_checked_async(const zkcoord_once *once,
+                                                int64_t timeout_ms,
+                                                zkcoord_turn_fn done,
+                                                void *user_data,
+                                                zkcoord_destroy_fn destroy,
+                                                zkcoord_op **op,
+                                                zkcoord_error **err);
 
 /**
  * Starts a loop that offers work for each scheduled time or period, on one of the clients that run such a loop. Returns a

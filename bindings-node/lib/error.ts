@@ -147,6 +147,11 @@ export class InternalError extends ZkcoordError {
   override readonly code = 'ERR_ZKCOORD_INTERNAL'
 }
 
+/** A job that does not recur is paused, given up or still unfinished, so `run` has not run it. */
+export class JobNotDoneError extends ZkcoordError {
+  override readonly code = 'ERR_ZKCOORD_NOT_DONE'
+}
+
 /** @internal */
 export const errorClasses = [
   AcquireTimeoutError,
@@ -166,6 +171,7 @@ export const errorClasses = [
   ForkedError,
   UnsupportedError,
   InternalError,
+  JobNotDoneError,
 ]
 
 // Defined on the prototypes, as for the built-in errors, because an own property would be printed with every error.

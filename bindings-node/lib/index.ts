@@ -88,6 +88,7 @@ export {
   IndeterminateError,
   InternalError,
   InvalidArgumentError,
+  JobNotDoneError,
   LockLostError,
   NotAuthorizedError,
   QuotaExceededError,

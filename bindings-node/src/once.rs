@@ -61,10 +61,11 @@ pub struct Once(pub(crate) zkcoord::Once);
 
 #[napi]
 impl Once {
-    /// Core's `Once::begin`.
+    /// Core's `Once::begin`, or `Once::begin_checked`.
     #[napi(catch_unwind, ts_return_type = "Pending<OnceRun | OtherRun>")]
-    pub fn begin(&self, callers: Vec<f64>, timeout: Option<f64>) -> Pending {
-        Pending::new(within(callers, || self.0.begin()), timeout, |turn| match turn {
+    pub fn begin(&self, callers: Vec<f64>, is_checked: bool, timeout: Option<f64>) -> Pending {
+        let begin = if is_checked { zkcoord::Once::begin_checked } else { zkcoord::Once::begin };
+        Pending::new(within(callers, || begin(&self.0)), timeout, |turn| match turn {
             Ok(run) => Either::A(OnceRun(Arc::new(run))),
             Err(skip) => {
                 Either::B(OtherRun { why: skip.why.name(), by: skip.by, since: since_1970(skip.since) })

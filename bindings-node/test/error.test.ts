@@ -13,7 +13,7 @@ const classes = Object.entries(zkcoord).filter(([name]) => name.endsWith('Error'
 test('there is a class for each code of the core, and no other', () => {
   const ours = classes.map(([name, Class]) => [new (Class as ErrorClass)().code, name])
   const core = native.errorTable().map((row) => [row.code, row.class.replace(/(Error)?$/, 'Error')])
-  assert.equal(core.length, 17)
+  assert.equal(core.length, 18)
   assert.deepEqual(Object.fromEntries(ours), Object.fromEntries(core))
   assert.equal(ours.length, core.length)
 })

@@ -88,7 +88,9 @@ scenario('a dropped guard keeps its lock, its listeners and its client', async (
   assert.equal((await children('/slots/leases')).length, 1)
   assert.equal((await other.once('/job').status()).running, true)
   assert(await other.requestRevoke(node))
-  assert.deepEqual(await ended, endsWith(`${node}\n`))
+  const { errors, ...end } = await ended
+  assert.deepEqual(end, { code: 0, signal: null, output: `${node}\n` })
+  assert.match(errors, /^zkcoord: lock \/job\/lock: a job's turn has ended without a report.*\n$/)
   await other.mutex('/lock').run(() => {}, { timeout: TIMEOUT })
 })
 

@@ -175,3 +175,37 @@ scenario('a skipped turn that is never examined warns once for each place', asyn
   assert.equal(output, 'undefined done\n'.repeat(2))
   assert.equal(errors.match(/ZKCOORD_TURN_IGNORED.*\n +at .*eval/g)?.length, 2, errors)
 })
+
+scenario('run rejects for a key that is not done', async ({ client }) => {
+  const job = (await client()).once('/job', { key: 'v2', attempts: 1 })
+  await assert.rejects(job.run(() => assert.fail()))
+  await assert.rejects(job.run(Date.now), {
+    name: 'JobNotDoneError',
+    code: 'ERR_ZKCOORD_NOT_DONE',
+    message: /given up/,
+  })
+  assert.equal((await job.begin()).why, 'given_up')
+})
+
+scenario('a close ends the standby for a recurring job', async ({ client }) => {
+  const [own, closing] = [await client(), await client()]
+  await own.once('/job', { every: HOUR }).run(async () => {
+    const standby = closing.once('/job', { every: HOUR }).run(() => assert.fail())
+    while ((await closing.mutex('/job/lock').inspect()).length < 2);
+    await closing.counter('/later').get()
+    await closing.close()
+    assert.equal(await standby, null)
+  })
+})
+
+scenario('a turn that ends without a report warns', async ({ hosts }) => {
+  for (const [end, warnings] of [
+    ['', 1],
+    ['await client.close()', 1],
+    ['await turn[Symbol.asyncDispose]()', 1],
+    ['await turn.succeed()', 0],
+  ] as const) {
+    const { errors } = await run(hosts, `const turn = await client.once('/job').begin(); ${end}`).ended
+    assert.equal(errors.split('has ended without a report').length - 1, warnings, `${end}: ${errors}`)
+  }
+})

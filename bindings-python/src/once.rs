@@ -20,8 +20,9 @@ pub(crate) struct Once {
 
 #[pymethods]
 impl Once {
-    fn begin(&self, timeout: Option<f64>, callers: Vec<u64>) -> Op {
-        Op::new(zkcoord::within(callers, || self.core.begin()), timeout, |turn| match turn {
+    fn begin(&self, timeout: Option<f64>, callers: Vec<u64>, is_checked: bool) -> Op {
+        let begin = if is_checked { zkcoord::Once::begin_checked } else { zkcoord::Once::begin };
+        Op::new(zkcoord::within(callers, || begin(&self.core)), timeout, |turn| match turn {
             Ok(run) => Answer::Run(OnceRun { core: Arc::new(run), is_received: false.into() }),
             Err(skip) => Answer::NoTurn(Fields(skip)),
         })

@@ -42,7 +42,7 @@ def test_a_dropped_turn_keeps_other_clients_from_running_the_job(sandbox: Sandbo
     with pytest.warns(RuntimeWarning, match=KEPT):
         assert bool(client.once("/job").begin(TIMEOUT))
     rival = sandbox.client().once("/job")
-    assert rival.run(lambda: "ran", timeout=0.2) is None
+    assert rival.begin(timeout=0.2).why == "running"
     client.close()
     assert rival.run(lambda: "ran", timeout=TIMEOUT) == "ran"
 

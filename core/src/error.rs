@@ -110,6 +110,8 @@ error_codes! {
         "the server, or this build of zkcoord, lacks a feature that the call needs";
     Internal = 17, "INTERNAL", "InternalError",
         "zkcoord has a bug, which the message describes";
+    NotDone = 18, "NOT_DONE", "JobNotDone",
+        "a job that does not recur is not done, and this call has not run it; the message says why";
 }
 
 impl ErrorCode {

@@ -46,10 +46,12 @@ pub enum zkcoord_status {
     Unsupported = 16,
     /// A bug in zkcoord. The message gives the details.
     Internal = 17,
+    /// A job that does not recur is not done, and it is not the caller's turn. The message says why.
+    NotDone = 18,
 }
 
 /// The names, indexed by status.
-const NAMES: [&CStr; 18] = [
+const NAMES: [&CStr; 19] = [
     c"OK",
     c"TIMEOUT",
     c"CANCELLED",
@@ -68,6 +70,7 @@ const NAMES: [&CStr; 18] = [
     c"FORKED",
     c"UNSUPPORTED",
     c"INTERNAL",
+    c"NOT_DONE",
 ];
 
 /// Returns the version of the loaded library, like "1.2.3". ZKCOORD_VERSION is the version of the header. The text is
@@ -109,6 +112,7 @@ impl From<ErrorCode> for zkcoord_status {
             ErrorCode::Closed => zkcoord_status::Closed,
             ErrorCode::Forked => zkcoord_status::Forked,
             ErrorCode::Unsupported => zkcoord_status::Unsupported,
+            ErrorCode::NotDone => zkcoord_status::NotDone,
             // INTERNAL, and codes that were added to core but not here, which the test below finds.
             _ => zkcoord_status::Internal,
         }
@@ -156,7 +160,7 @@ mod tests {
 
     #[test]
     fn other_numbers_are_named_unknown() {
-        for status in [-1, 18, i32::MIN, i32::MAX] {
+        for status in [-1, 19, i32::MIN, i32::MAX] {
             assert_eq!(name(status), "UNKNOWN");
         }
     }

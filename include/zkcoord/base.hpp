@@ -51,6 +51,7 @@ enum class Status {
     forked = ZKCOORD_STATUS_FORKED,
     unsupported = ZKCOORD_STATUS_UNSUPPORTED,
     internal = ZKCOORD_STATUS_INTERNAL,
+    not_done = ZKCOORD_STATUS_NOT_DONE,
 };
 
 /**

@@ -144,7 +144,8 @@ template <> struct FromC<JobStatus> {
 
 /**
  * The answer of Once::begin(), which is true if it is the caller's turn to run the job. Then no other client runs it until this
- * is destroyed. Without succeed() the run has failed, and the next client that asks runs the job.
+ * is destroyed. Without succeed() the run has failed, and the next client that asks runs the job. Without start()
+ * either, that prints a warning.
  */
 class [[nodiscard]] Turn : public detail::AsyncHandle<zkcoord_turn, zkcoord_turn_free> {
 public:
@@ -218,11 +219,14 @@ public:
      * the run has failed, and the next client that asks runs the job. While another client runs the job, this stands by
      * as begin() does. Throws what begin(), Turn::start() and Turn::succeed() throw.
      *
+     * A job that does not recur, such as a migration, is skipped only if it is done, or with a timeout of 0 while it runs
+     * elsewhere or backs off. Otherwise this throws Status::not_done.
+     *
      * If the job returns a future, this calls its `get()` while the lock is held. If it returns a coroutine or an awaitable that
      * has not finished, the run has failed, and this throws Status::invalid_argument.
      */
     template <class Job> bool run(Job job, Timeout timeout = {}) {
-        return take_turn(job, [&] { return begin(timeout); });
+        return take_turn(job, [&] { return result<Turn>(zkcoord_once_begin_checked, timeout); });
     }
 
     /**
@@ -242,7 +246,7 @@ public:
 #if defined(__cpp_lib_jthread)
     /** Like run(job, timeout). Throws Status::cancelled if the token is asked to stop before the job starts. */
     template <int = 0, class Job> bool run(std::stop_token stop, Job job, Timeout timeout = {}) {
-        return take_turn(job, [&] { return begin(stop, timeout); });
+        return take_turn(job, [&] { return ask_or_stop(zkcoord_once_begin_checked_async, stop, timeout); });
     }
 
     /** Like serve(job). When the token is asked to stop, this call ends as after leave(); other calls go on. */
@@ -266,6 +270,9 @@ public:
      * Asks for the turn to run the job. While another client runs it, this stands by, to take over if that client fails: for
      * the timeout, or without one until the next run is due. A timeout of 0 skips a job that is running.
      *
+     * Without a timeout, at most eight calls stand by for one run of a recurring job, and take over 10 s after a failure.
+     * Closing the client ends any standby for a recurring job with a skip.
+     *
      * Throws Status::timeout if the servers do not answer in time, or without a timeout Status::connection_lost if none answers
      * for the connect timeout. Throws Status::bad_data if the job's record was written by another program.
      * With Counted::start it throws Status::indeterminate if the start may have been recorded.
@@ -280,10 +287,7 @@ public:
 #if defined(__cpp_lib_jthread)
     /** Waits as begin() does. Throws Status::cancelled if the token is asked to stop first, and withdraws the turn. */
     Turn begin(std::stop_token stop, Timeout timeout = {}) {
-        auto turn = detail::wait_or_stop<Turn>(stop, [&](auto done) { return begin_async(timeout, std::move(done)); });
-        if (!turn || !stop.stop_requested()) return turn;
-        turn.withdraw_async({}, [](Outcome<void>) {});
-        throw Error(Status::cancelled, "the stop token was asked to stop before the job started");
+        return ask_or_stop(zkcoord_once_begin_async, stop, timeout);
     }
 #endif
 
@@ -332,6 +336,16 @@ public:
 
 private:
     using AsyncHandle::AsyncHandle;
+
+#if defined(__cpp_lib_jthread)
+    template <class Ask> Turn ask_or_stop(Ask ask, const std::stop_token &stop, Timeout timeout) {
+        auto turn =
+            detail::wait_or_stop<Turn>(stop, [&](auto done) { return start<Turn>(std::move(done), ask, timeout); });
+        if (!turn || !stop.stop_requested()) return turn;
+        turn.withdraw_async({}, [](Outcome<void>) {});
+        throw Error(Status::cancelled, "the stop token was asked to stop before the job started");
+    }
+#endif
 
     template <class Job, class Ask> static bool take_turn(Job &job, Ask ask) {
         try {

@@ -567,6 +567,8 @@ static void null_for_a_job(void) {
     OK(zkcoord_once_new_with_options(client, "/job", NULL, &out, &err));
     REFUSED("once", zkcoord_once_begin, NULL, 1000, &turn);
     REFUSED("out", zkcoord_once_begin, out, 1000, NULL);
+    REFUSED("once", zkcoord_once_begin_checked, NULL, 1000, &turn);
+    REFUSED("out", zkcoord_once_begin_checked, out, 1000, NULL);
     REFUSED("once", zkcoord_once_status, NULL, 1000, &job_status);
     REFUSED("out", zkcoord_once_status, out, 1000, NULL);
     CHECK(zkcoord_job_status_last_success(NULL) == 0 && zkcoord_job_status_last_failure(NULL) == 0);

@@ -143,6 +143,7 @@ static void null_for_limits(void) {
 
 static void null_for_a_job(void) {
     OBJECT_AND_DONE("once", job, zkcoord_once_begin_async, on_turn_to_run, 1000);
+    OBJECT_AND_DONE("once", job, zkcoord_once_begin_checked_async, on_turn_to_run, 1000);
     OBJECT_AND_DONE("once", job, zkcoord_once_status_async, on_job_status, 1000);
     OBJECT_AND_DONE("once", job, zkcoord_once_forget_async, on_done, 1000);
     OBJECT_AND_DONE("once", job, zkcoord_once_pause_async, on_done, 1000);

@@ -91,6 +91,20 @@ static void a_failed_run_is_repeated_unless_its_start_counts(void) {
     zkcoord_once_free(fails);
 }
 
+static void a_checked_begin_fails_unless_the_key_is_done(void) {
+    zkcoord_once *job = new_job(one, "/checked", "1", "success");
+    zkcoord_turn *turn = NULL, *skipped = NULL;
+    record seen = {0};
+    OK(zkcoord_once_begin_checked(job, TIMEOUT_MS, &turn, &err));
+    EXPECT(NOT_DONE, zkcoord_once_begin_checked(job, 500, &skipped, &err));
+    OK(zkcoord_turn_succeed(turn, TIMEOUT_MS, &err));
+    COMPLETES(OK, zkcoord_once_begin_checked_async(job, TIMEOUT_MS, CALLBACK(on_turn_to_run, seen)), seen);
+    CHECK(strcmp(zkcoord_turn_why(seen.object), "done") == 0);
+    zkcoord_turn_free(seen.object);
+    zkcoord_turn_free(turn);
+    zkcoord_once_free(job);
+}
+
 static void a_job_with_a_schedule_tells_its_status(void) {
     const int64_t day = 86400000;
     zkcoord_once_options *options = zkcoord_once_options_new();
@@ -305,6 +319,7 @@ int main(void) {
     two = new_client_named("two");
     RUN(a_job_runs_once_for_each_key);
     RUN(a_failed_run_is_repeated_unless_its_start_counts);
+    RUN(a_checked_begin_fails_unless_the_key_is_done);
     RUN(a_job_with_a_schedule_tells_its_status);
     RUN(a_job_is_given_up_paused_triggered_and_resumed);
     RUN(a_damaged_record_gives_a_value_or_bad_data);

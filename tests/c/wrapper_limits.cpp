@@ -271,6 +271,19 @@ static void a_job_runs_once_unless_it_throws() {
 #endif
 }
 
+static void run_throws_for_a_key_that_is_given_up() {
+    auto job = Client::connect(hosts).once("/given-up", OnceOptions().key("v2").attempts(1));
+    CHECK(
+        throws(Status::overflow, [&] { job.run([](Guard &) { throw zkcoord::Error(Status::overflow, "failed"); }); }));
+    CHECK(throws(Status::not_done, [&] { job.run([](Guard &) {}); }));
+#if defined(__cpp_lib_jthread)
+    CHECK(throws(Status::not_done, [&] { job.run(std::stop_token(), [](Guard &) {}); }));
+    CHECK(job.begin(std::stop_token()).why() == "given_up");
+#endif
+    job.trigger();
+    CHECK(job.run([](Guard &) {}) && !job.run([](Guard &) {}));
+}
+
 static void a_job_is_given_up_paused_triggered_and_resumed() {
     auto client = Client::connect(hosts);
     auto job = client.once("/controlled", OnceOptions().schedule("0 0 29 2 *").attempts(1));
@@ -406,6 +419,7 @@ int main() {
 #if defined(__cpp_impl_coroutine)
     RUN(a_job_that_is_suspended_does_not_count);
 #endif
+    RUN(run_throws_for_a_key_that_is_given_up);
     RUN(a_job_is_given_up_paused_triggered_and_resumed);
     RUN(one_candidate_leads);
     RUN(names_arrive_in_the_metrics);

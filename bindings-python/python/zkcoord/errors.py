@@ -139,5 +139,9 @@ class Unsupported(ZkcoordError, code="UNSUPPORTED"):
     """The servers, or this build of zkcoord, do not support the operation."""
 
 
+class JobNotDone(ZkcoordError, code="NOT_DONE"):
+    """A job that does not recur is paused, given up or still unfinished, so ``run`` has not run it."""
+
+
 class InternalError(ZkcoordError, code="INTERNAL"):
     """A bug in zkcoord. The message describes it; please report it."""

@@ -16,8 +16,8 @@ class NoTurn(BlockAdvice):
     Unlike a :class:`Turn`, it cannot be entered: ``with`` raises ``TypeError``, because its block would run the job.
 
     Attributes:
-        why: ``"running"`` if another client runs the job, ``"done"`` if it has been run, ``"paused"``, or with
-            ``attempts`` ``"backing_off"`` or ``"given_up"``.
+        why: ``"running"`` if another client runs the job, ``"done"`` if it has been run, ``"paused"``,
+            ``"backing_off"`` after a failure, or ``"given_up"`` after the last of its ``attempts``.
         by: The identity of the client that began the last run, or that paused the job.
         since: The time at which it did so, by the servers' clock, in UTC.
         guard: ``None``.

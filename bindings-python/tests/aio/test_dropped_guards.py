@@ -61,7 +61,7 @@ async def test_a_dropped_turn_keeps_other_clients_from_running_the_job(
 ) -> None:
     with pytest.warns(RuntimeWarning, match=KEPT):
         await client.once("/job").begin(TIMEOUT)
-    assert sandbox.client().once("/job").run(lambda: "ran", timeout=0.2) is None
+    assert sandbox.client().once("/job").begin(timeout=0.2).why == "running"
 
 
 @pytest.mark.parametrize("refers_to_guard", [False, True])

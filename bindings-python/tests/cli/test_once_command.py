@@ -30,6 +30,36 @@ def test_a_command_runs_once_per_key(sandbox: Sandbox) -> None:
         assert run(sandbox, "once", "--key", key, "/job", "--", "true").code == code
 
 
+def test_skip_ok_covers_only_a_key_that_is_done_or_is_not_waited_for(
+    sandbox: Sandbox, client: Client
+) -> None:
+    def code(*options: str) -> int:
+        return run(sandbox, "once", "--key", "v2", "--skip-ok", *options, "/job", "--", "false").code
+
+    job = client.once("/job", key="v2")
+    with job.begin():
+        assert (code("--timeout", "0"), code("--timeout", "0.001")) == (0, 75)
+    assert code() == 0
+    job.forget()
+    client.once("/job", key="v1").run(list)
+    job.pause()
+    assert (code(), code("--timeout", "0")) == (75, 75)
+    client.once("/daily", every=86400).run(list)
+    client.once("/daily").pause()
+    assert run(sandbox, "once", "--every", "1d", "--skip-ok", "/daily", "--", "false") == (0, "", "")
+
+
+def test_a_key_with_an_unexpanded_variable_is_refused(sandbox: Sandbox, client: Client) -> None:
+    for key in ("$(date +%F)", "v${RELEASE}", "$TAG", "`date`", "{{ ds }}", "%RELEASE%"):
+        ran = run(sandbox, "once", "--key", key, "/job", "--", "echo", "ran")
+        assert (ran.code, ran.out) == (64, "")
+        assert "was not expanded" in ran.err
+    for key in ("5$", "$5", "50%", '{"a": 1}'):
+        assert run(sandbox, "once", "--key", key, "/job", "--", "true").code == 0
+    client.once("/job", key="$TAG").run(list)
+    assert run(sandbox, "once", "--forget", "--key", "$TAG", "/job").code == 0
+
+
 def test_other_hosts_do_not_run_it_meanwhile_and_take_over_if_it_is_killed(sandbox: Sandbox) -> None:
     running = Running(sandbox, *JOB, "--identity", "web-1", "--", "sh", "-c", "echo began; exec sleep 60")
     assert running.line() == "began"
@@ -237,7 +267,7 @@ def test_a_command_that_is_told_to_stop_uses_no_attempt(sandbox: Sandbox) -> Non
     assert run(sandbox, *job, "echo", "again") == (0, "again\n", "")
 
 
-def test_skip_ok_reports_no_success_for_a_failed_job_unless_it_is_paused(sandbox: Sandbox) -> None:
+def test_skip_ok_reports_no_success_for_a_failed_key(sandbox: Sandbox) -> None:
     job = ["once", "--key", "v2", "--skip-ok", "/job"]
     assert run(sandbox, *job, "--attempts", "1", "--", "false").code == 1
     # Raise the count, so that the back-off lasts for minutes.
@@ -247,7 +277,7 @@ def test_skip_ok_reports_no_success_for_a_failed_job_unless_it_is_paused(sandbox
         skipped = run(sandbox, *job, "--attempts", attempts, "--timeout", str(TIMEOUT), "--", "true")
         assert (skipped.code, reason in skipped.err) == (75, True)
     assert call(sandbox, "once", "--pause", "--key", "v2", "/job").code == 0
-    assert run(sandbox, *job, "--attempts", "1", "--", "true") == (0, "", "")
+    assert run(sandbox, *job, "--attempts", "1", "--", "true").code == 75
 
 
 def test_a_parent_and_a_new_key_are_explained(sandbox: Sandbox, client: Client) -> None:

@@ -4,6 +4,8 @@
 //! | --- | --- |
 //! | `options.rs` | the options of a job |
 //! | `begin.rs`, `decide.rs`, `skip.rs` | the algorithm, its steps under the mutex, and the reasons for skipping a run |
+//! | `standby.rs`, `queue.rs` | waiting for another client's run, and its requests |
+//! | `host_zone.rs`, `shared_path.rs`, `unreported.rs` | mistakes of a caller that would skip or repeat runs in silence |
 //! | `new_key.rs` | a shorter way to the first run for a key |
 //! | `run.rs`, `ending.rs` | the turn to run the job, and what each end of a run means |
 //! | `function.rs`, `serve.rs`, `watch.rs` | running a function as the job, once or on its schedule |
@@ -23,6 +25,7 @@ mod expression;
 mod fields;
 mod function;
 mod history;
+mod host_zone;
 mod key;
 mod new_key;
 mod nodes;
@@ -31,6 +34,7 @@ mod options;
 mod policy;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
+mod queue;
 mod record;
 mod record_node;
 mod recurrence;
@@ -38,8 +42,11 @@ mod retries;
 mod run;
 mod schedule;
 mod serve;
+mod shared_path;
 mod skip;
+mod standby;
 mod status;
+mod unreported;
 mod watch;
 
 use std::sync::Arc;
@@ -48,7 +55,7 @@ use std::time::Duration;
 use tracing::Instrument;
 
 use crate::context::{Context, SharedContext};
-use crate::error::Result;
+use crate::error::{ErrorCode, Result};
 use crate::locks::Mutex;
 use crate::locks::acquire::TRY_TIMEOUT_DIVISOR;
 use crate::locks::owner::role::Role;
@@ -56,8 +63,9 @@ use crate::metrics::labels::Run;
 use crate::metrics::{Instruments, Kind};
 use crate::op::{Deadline, Op};
 use crate::path::ZnodePath;
-use crate::runtime::ProcessBound;
+use crate::runtime::{ProcessBound, callback};
 use crate::util::debug::debug_fields;
+use crate::util::stderr;
 use crate::work::Loops;
 use crate::work::running::{ClosedDelay, Running};
 
@@ -158,6 +166,10 @@ impl Once {
     /// [`SkipReason::BackingOff`] if that would outlast the [timeout](Op::timeout), or without one the time until the next run is due.
     /// With a timeout of 0 it skips at once, and so does a call without a timeout after [`leave`](Once::leave).
     ///
+    /// Without a timeout, at most eight calls stand by for one run of a recurring job, or `attempts` if that is more, and further calls
+    /// skip it. Such a standby takes over 10 s after a failure unless `attempts` sets the back-off, and at once after a planned stop.
+    /// Closing the client ends any standby for a recurring job with a skip.
+    ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
     /// for at most a minute, or a sixtieth of the time between two runs if that is less. It does so only if the time comes within its
     /// timeout, or with a timeout of 0 within a second.
@@ -167,7 +179,9 @@ impl Once {
     /// [connect timeout](crate::ClientBuilder::connect_timeout); with a timeout of 0 that if there is no connection, and `LOCK_LOST`
     /// if the session ends meanwhile. No run counts after these. With [`Counted::Start`], `INDETERMINATE` takes their place if the start
     /// may have been recorded; the client takes it back if it reaches a server before its lock is lost. `BAD_DATA` if the record was
-    /// written by another program; `INVALID_ARGUMENT`, `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
+    /// written by another program. `INVALID_ARGUMENT` if a schedule without a [`tz`](Once::tz) is due in the host's zone but not in
+    /// UTC, or if the client keeps alternating between two schedules or periods on this path. `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`,
+    /// `FORKED`.
     ///
     /// # Cancel safety
     /// Safe: a turn that is granted at that moment is [withdrawn](OnceRun::withdraw), and the next client that asks gets it.
@@ -188,6 +202,21 @@ impl Once {
     /// # Ok(()) }
     /// ```
     pub fn begin(&self) -> Op<Result<OnceRun, Skip>> {
+        self.ask(false)
+    }
+
+    /// Like [`begin`](Once::begin), but fails with `NOT_DONE` for a skip that [`run`](Once::run) does not accept. Bindings build their
+    /// `run` on this.
+    #[doc(hidden)]
+    pub fn begin_checked(&self) -> Op<Result<OnceRun, Skip>> {
+        self.ask(!self.recurs())
+    }
+
+    fn recurs(&self) -> bool {
+        self.every.is_some() || self.schedule.is_some()
+    }
+
+    fn ask(&self, must_be_done: bool) -> Op<Result<OnceRun, Skip>> {
         Op::attempt(|| {
             let (nodes, policy) = self.nodes()?;
             let (runtime, job) = (nodes.context.runtime().clone(), self.clone());
@@ -195,9 +224,12 @@ impl Once {
             let span = tracing::Span::current();
             nodes.context.shared::<Running>().nest_job();
             let delay = ClosedDelay::new(&nodes.context);
-            let turn = move |deadline| {
+            // Read the environment on the caller's thread, which may be changing it at other times.
+            let host_zone = (self.schedule.is_some() && self.zone.is_none()).then(Zone::of_host).flatten();
+            let turn = move |deadline: Deadline| {
                 let limit = nodes.context.bounded(deadline);
                 let mut call = Call::new(&job, nodes, policy, deadline);
+                call.host_zone = host_zone;
                 async move {
                     let answer = call.turn().instrument(span).await;
                     limit.run(delay.wait(answer.as_ref().err())).await;
@@ -207,6 +239,9 @@ impl Once {
                         } else {
                             Run::Skipped
                         });
+                        if must_be_done {
+                            skip.check_done(&call.nodes.job, deadline)?;
+                        }
                     }
                     answer
                 }
@@ -214,11 +249,12 @@ impl Once {
             let asking = Op::new(&runtime, turn).observed(move |outcome, _| {
                 if let Ok(Ok(run)) = outcome {
                     run.deliver();
+                    run.expect_report();
                 }
             });
-            // Count only errors here. A run that starts is counted when it ends.
+            // Count only errors here. A run that starts is counted when it ends, and a skip was counted above.
             Ok(asking.counted(&self.instruments, |counts, outcome| {
-                if outcome.is_err() {
+                if outcome.as_ref().is_err_and(|error| error.code() != ErrorCode::NotDone) {
                     counts.count_run(Run::Error);
                 }
             }))
@@ -271,4 +307,11 @@ impl Once {
 /// to recover from a lost response but does not wait out an outage.
 fn bounded(deadline: Deadline, context: &Context) -> Deadline {
     deadline.with_timeout_if_once(context.options().session_timeout / TRY_TIMEOUT_DIVISOR)
+}
+
+/// Warns of a mistake in the caller's program. The line also goes to stderr, because the log is off by default.
+fn warn(job: &ZnodePath, message: String) {
+    tracing::warn!(job = job.as_str(), "{message}");
+    let lock = job.join(LOCK);
+    callback::dispatch(move || stderr::print(lock.as_str(), &message));
 }

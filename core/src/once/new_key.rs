@@ -1,10 +1,11 @@
 //! The first run for a key, which is the only one for most keys. It replaces steps 2 to 4 of `begin.rs` if step 1 has found no node.
 //!
 //! 1. Create the key's directory together with the mutex's node. In the same round trip, ask for the leader's time.
-//! 2. If the mutex's node is the first of its directory, no client has run the job since it was read. Record the start without
-//!    reading again. That write creates the record and the history, so it is refused if either exists after all.
+//! 2. If the mutex's node is the first of its directory, another client can have run the job since it was read only if the servers
+//!    have removed that directory in between. Record the start without reading again. That write creates the record and the history,
+//!    so it is refused if either exists after all.
 //!
-//! If the time is not known or the node is not the first, the call goes on with step 3 of `begin.rs`.
+//! If the time is not known, the node is not the first, or the write is refused, the call goes on with the steps of `begin.rs`.
 
 use std::future::pending;
 
@@ -66,14 +67,15 @@ impl NewKey {
 }
 
 impl Call {
-    /// Records the start of the key's first run at `now` (step 2). Returns `None` if an operator has changed the job meanwhile.
+    /// Records the start of the key's first run at `now` (step 2). Returns `None` if another client has changed the job meanwhile.
     pub(super) async fn start_new_key(
         &mut self,
         guard: Guard,
         key: NewKey,
         now: i64,
     ) -> Result<Option<Answer>> {
-        let node = RecordNode::new(self.nodes.clone(), &guard, &key.stored)?;
+        let mut node = RecordNode::new(self.nodes.clone(), &guard, &key.stored)?;
+        node.may_be_outdated = true;
         let start = self.prepare_start(key.stored, now, now);
         Ok(self.start(guard, node, start).await?.map(Ok))
     }

@@ -72,6 +72,8 @@ pub(super) struct StoredJob {
     /// The version of the record's node, or `None` if it is missing.
     pub(super) version: Option<i32>,
     pub(super) control_node: ControlNode,
+    /// `true` if a later holder of the mutex has seen the last run, so that the mutex no longer shows whether that run goes on.
+    pub(super) is_run_over: bool,
 }
 
 impl Nodes {
@@ -175,32 +177,29 @@ impl Nodes {
         quorum_synced.map(|()| (None, read))
     }
 
-    /// Reads the schedules that clients have adopted since the run `last`.
-    pub(super) async fn adoptions(&self, last: Option<&Record>) -> Result<Adoptions> {
+    /// Reads the stored adoptions, which may belong to an earlier run.
+    pub(super) async fn adoptions(&self) -> Result<Adoptions> {
         let path = self.adoptions.as_str();
         let entry =
             self.request("reading", |link| async move { none_if_missing(link.get(path).await) }).await?;
-        Ok(entry
-            .map(|entry| Adoptions::decode(path, &entry.data))
-            .transpose()?
-            .unwrap_or_default()
-            .after(last))
+        entry.map_or_else(|| Ok(Adoptions::default()), |entry| Adoptions::decode(path, &entry.data))
     }
 
     /// Writes the adoptions, provided that the mutex's node `holder` still exists. If it does not, the write is left to the next
-    /// call.
-    pub(super) async fn write_adoptions(&self, adoptions: &Adoptions, holder: &str) -> Result<()> {
+    /// call. Returns those that were stored before.
+    pub(super) async fn write_adoptions(&self, adoptions: &Adoptions, holder: &str) -> Result<Adoptions> {
         let (path, data) = (self.adoptions.as_str(), &adoptions.encode());
         let write = |link: Arc<BatchedLink>| async move {
-            let write = match none_if_missing(link.get_quorum_synced(path).await)? {
+            let before = none_if_missing(link.get_quorum_synced(path).await)?;
+            let write = match before {
                 Some(_) => Write::Set { path, data, version: None },
                 None => Write::Create { path, data, mode: NodeMode::Persistent },
             };
-            none_if_missing(
-                link.multi(&[Write::Check { path: holder }, write]).await.map_err(|fault| fault.fault),
-            )
+            let written = link.multi(&[Write::Check { path: holder }, write]).await;
+            none_if_missing(written.map_err(|fault| fault.fault)).map(|_| before)
         };
-        self.request("writing the schedule of", write).await.map(drop)
+        let before = self.request("writing the schedule of", write).await?;
+        before.map_or_else(|| Ok(Adoptions::default()), |entry| Adoptions::decode(path, &entry.data))
     }
 
     /// Creates an empty history if this is a new key of a job that has other keys, so that the key can be paused before its run.
@@ -236,10 +235,15 @@ impl Nodes {
     fn decode_stored(&self, entries: Entries) -> Result<StoredJob> {
         let record = self.decode(entries.record.as_ref())?;
         let control_node = ControlNode::new(self.decode_control(&entries, record.as_ref())?, &entries);
+        // A run writes the record together with the history. Only the next holder of the mutex writes the record alone.
+        let writes = entries.record.as_ref().zip(entries.history.as_ref());
+        let is_run_over = writes.is_some_and(|(record, history)| record.mzxid > history.mzxid)
+            || record.as_ref().is_some_and(|record| control_node.control.has_failed(record));
         let history =
             entries.history.map(|entry| History::decode(self.history.as_str(), &entry.data)).transpose()?;
         let history = history.filter(|_| record.is_some()).unwrap_or_default();
-        Ok(StoredJob { record, history, version: entries.record.map(|entry| entry.version), control_node })
+        let version = entries.record.map(|entry| entry.version);
+        Ok(StoredJob { record, history, version, control_node, is_run_over })
     }
 
     /// Returns whether somebody holds the mutex.

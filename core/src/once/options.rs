@@ -154,6 +154,9 @@ impl Once {
     /// Sets the time zone of the [schedule](Once::schedule), by its IANA name. Default UTC. Its rules are those of the system, or
     /// else built in.
     ///
+    /// Without it, [`run`](Once::run) and [`begin`](Once::begin) fail instead of skipping if the schedule is due in the host's zone but
+    /// not in UTC.
+    ///
     /// When daylight saving time skips a fixed time of the day, the job is due at the end of the gap. When it repeats one, the first
     /// counts.
     ///

@@ -28,6 +28,8 @@ pub(super) struct RecordNode {
     /// The version of the node, or `None` if it is missing.
     version: Option<i32>,
     control_node: ControlNode,
+    /// `true` until the first write, if the record was found missing before the mutex was acquired (`new_key.rs`).
+    pub(super) may_be_outdated: bool,
 }
 
 /// What is written together with the record.
@@ -44,7 +46,8 @@ impl RecordNode {
     /// Creates the handle from the state in `stored`, which must have been read while `guard` was held.
     pub(super) fn new(nodes: Nodes, guard: &Guard, stored: &StoredJob) -> Result<RecordNode> {
         let lock = guard.hold()?.clone();
-        Ok(RecordNode { nodes, lock, version: stored.version, control_node: stored.control_node.clone() })
+        let (version, control_node) = (stored.version, stored.control_node.clone());
+        Ok(RecordNode { nodes, lock, version, control_node, may_be_outdated: false })
     }
 
     /// Stores that the run has succeeded, with the history.
@@ -124,7 +127,7 @@ impl RecordNode {
             let message = format!("{} was not written: lock {} is lost", path.as_str(), held_node.node());
             Error::new(ErrorCode::LockLost, message)
         };
-        let mut is_reply_lost = false;
+        let (mut is_reply_lost, may_be_outdated) = (false, std::mem::take(&mut self.may_be_outdated));
         loop {
             let Some(link) = self.link().await else {
                 if is_reply_lost { break } else { return Err(lost()) }
@@ -171,6 +174,8 @@ impl RecordNode {
             // The record was deleted, so the job was forgotten (step 4). If the mutex is lost as well, the next write reports
             // that.
             None if self.version.take().is_some() => Ok(None),
+            // Another client has run the job since it was read.
+            Some(_) if may_be_outdated => Ok(None),
             _ => Err(lost()),
         }
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use super::history::History;
 use super::record::{Progress, Record, scheduled};
 use super::schedule::Schedule;
-use crate::error::Result;
+use crate::error::{Result, shown};
 
 const MINUTE: i64 = 60_000;
 
@@ -85,6 +85,30 @@ impl Recurrence {
     pub(super) fn until_following_run(&self, last: Option<&Record>, asked: i64) -> Option<Duration> {
         let (time, _) = self.next(&self.run(last, asked, asked, ""))?;
         Some(Duration::from_millis(time.saturating_sub(asked).max(1) as u64))
+    }
+
+    /// Returns the time from which on calls ask for the same run as one at `asked`. `None` if all earlier calls do.
+    pub(super) fn period_start(&self, last: Option<&Record>, asked: i64) -> Option<i64> {
+        match self {
+            Recurrence::Never => None,
+            Recurrence::Every(every) => {
+                Some(asked - (asked - last?.scheduled(*every) + every / 4).rem_euclid(*every))
+            }
+            Recurrence::Schedule(schedule) => schedule.latest(asked),
+        }
+    }
+
+    /// Describes the period or the schedule for a message. `None` if there is neither.
+    pub(super) fn describe(&self) -> Option<String> {
+        match self {
+            Recurrence::Never => None,
+            Recurrence::Every(every) => {
+                Some(format!("the period {}", shown(Duration::from_millis(*every as u64))))
+            }
+            Recurrence::Schedule(Schedule { expression, zone }) => {
+                Some(format!("the schedule {:?} in {}", expression.text, zone.name))
+            }
+        }
     }
 
     /// Returns the time until the next scheduled time, if that is so close that the call is probably meant for it. This happens

@@ -12,6 +12,7 @@ use super::history::History;
 use super::nodes::Nodes;
 use super::record::system_time;
 use super::record_node::RecordNode;
+use super::unreported::Unreported;
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
@@ -31,7 +32,7 @@ use crate::work::running::{Kind, Registration, Running};
 /// The turn to run a job. While it lasts, no other client runs the job.
 ///
 /// Dropping it without [`succeed`](OnceRun::succeed) means that the run has failed: the next client that asks runs the job again, unless
-/// a run counts [from its start](super::Counted::Start).
+/// a run counts [from its start](super::Counted::Start). If the turn was not [started](OnceRun::start) either, that logs a warning.
 ///
 /// # Examples
 /// ```no_run
@@ -49,6 +50,7 @@ pub struct OnceRun {
     guard: Arc<Guard>,
     /// The state needed to record the end of the run. `None` once `succeed` or `withdraw` has been called.
     report: ProcessBound<parking_lot::Mutex<Option<Box<Report>>>>,
+    unreported: ProcessBound<Arc<Unreported>>,
 }
 
 debug_fields!(OnceRun, guard);
@@ -56,7 +58,7 @@ debug_fields!(OnceRun, guard);
 /// The details of a run that are attached to the held node of the job's mutex; see [`JobRun`].
 struct StartedRun {
     due: Option<SystemTime>,
-    /// `None` if a planned stop has nothing to give back, or has already begun to do so.
+    /// `None` if a planned stop changes nothing, or is already being stored.
     start: parking_lot::Mutex<Option<Start>>,
     job: ZnodePath,
     /// Weak to avoid a reference cycle: the client owns the held node, which owns this struct.
@@ -156,7 +158,8 @@ impl OnceRun {
             began: BootInstant::now(),
             undelivered,
         })));
-        Ok(Some(OnceRun { guard: Arc::new(guard), report: ProcessBound::new(report) }))
+        let (report, unreported) = (ProcessBound::new(report), ProcessBound::new(Arc::default()));
+        Ok(Some(OnceRun { guard: Arc::new(guard), report, unreported }))
     }
 
     /// Notes that the caller has received the turn.
@@ -164,6 +167,15 @@ impl OnceRun {
         self.guard.set_in_use(true);
         if let Ok(report) = self.report.get() {
             report.lock().iter_mut().for_each(|report| report.undelivered = None);
+        }
+    }
+
+    /// Warns if the turn ends before the caller has started it or reported its end.
+    pub(super) fn expect_report(&self) {
+        if let (Ok(report), Ok(unreported)) = (self.report.get(), self.unreported.get())
+            && let Some(Report { node, .. }) = report.lock().as_deref()
+        {
+            unreported.watch(&node.nodes.context, &node.nodes.job, node.lock.held_node());
         }
     }
 
@@ -186,6 +198,7 @@ impl OnceRun {
     /// # }
     /// ```
     pub fn start(&self, owner: u64, can_stop: bool) -> Result<()> {
+        self.unreported.get()?.dismiss();
         self.guard.check()?;
         self.report.get()?.lock().as_ref().ok_or_else(already_ended_error)?;
         self.guard.start(Kind::Work, owner, can_stop).inspect_err(|_| drop(self.withdraw()))
@@ -249,6 +262,7 @@ impl OnceRun {
 
     fn end(&self, end: RunEnd) -> Op<()> {
         Op::attempt(|| {
+            self.unreported.get()?.dismiss();
             let mut report = self.report.get()?.lock().take().ok_or_else(already_ended_error)?;
             let (nodes, guard) = (report.node.nodes.clone(), self.guard.clone());
             let session = guard.session().ok_or_else(Error::forked)?;

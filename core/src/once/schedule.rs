@@ -12,6 +12,9 @@ use crate::error::{Error, Result};
 /// The directory of the system's rules for time zones.
 const ZONEINFO: &str = "/usr/share/zoneinfo";
 
+/// The rules of the host's time zone, unless `TZ` is set.
+const LOCALTIME: &str = "/etc/localtime";
+
 /// The offsets of two editions of a zone's rules differ by a multiple of the first, and by at most the second, in milliseconds.
 const OFFSET_STEP: i64 = 15 * 60_000;
 const MAX_OFFSET_DIFFERENCE: i64 = 3 * 3_600_000;
@@ -68,6 +71,24 @@ impl Zone {
     /// `INVALID_ARGUMENT` if there is no such zone.
     pub(super) fn named(name: &str) -> Result<Zone> {
         Zone::named_in(ZONEINFO, name)
+    }
+
+    /// Returns the time zone of this host, as the C library finds it. Returns `None` if it is unknown, as on Windows.
+    pub(super) fn of_host() -> Option<Zone> {
+        // The simulator must not depend on the machine that it runs on.
+        let tz = cfg!(not(simulation)).then(|| std::env::var("TZ"))?;
+        Zone::of_variable(tz.as_deref().unwrap_or(LOCALTIME))
+    }
+
+    /// Reads a value of the variable `TZ`: the path of a file, the name of a zone, or rules like `JST-9`.
+    pub(super) fn of_variable(tz: &str) -> Option<Zone> {
+        let tz = tz.strip_prefix(':').unwrap_or(tz);
+        let rules = if tz.starts_with('/') {
+            TimeZone::tzif(tz, &std::fs::read(tz).ok()?).ok()
+        } else {
+            Zone::named(tz).map(|zone| zone.rules).ok().or_else(|| TimeZone::posix(tz).ok())
+        };
+        Some(Zone { name: "local", rules: rules? })
     }
 
     fn named_in(directory: &str, name: &str) -> Result<Zone> {

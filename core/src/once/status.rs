@@ -48,7 +48,7 @@ impl JobStatus {
         let mut stored = nodes.stored(false).await?.0;
         let mut running = false;
         while stored.record.as_ref().is_some_and(|record| record.progress != Progress::Done) {
-            running = nodes.is_locked().await?;
+            running = nodes.is_locked().await? && !stored.is_run_over;
             // Read the record again. If it has changed, the mutex may have been held for a different run, so repeat the check.
             let before = std::mem::replace(&mut stored, nodes.stored(false).await?.0);
             if before.record == stored.record {
@@ -57,7 +57,7 @@ impl JobStatus {
             running = false;
         }
         let StoredJob { record: last, history, control_node, .. } = &stored;
-        let (last, adoptions) = (last.as_ref(), nodes.adoptions(last.as_ref()).await?);
+        let (last, adoptions) = (last.as_ref(), nodes.adoptions().await?.after(last.as_ref()));
         let (mut rule, mut newer) = (policy.rule.clone(), Vec::new());
         if !rule.is_timed() {
             let adopted = adoptions.schedules().map(|text| Schedule::decode(text).map(Recurrence::Schedule));

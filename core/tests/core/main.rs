@@ -48,6 +48,7 @@ mod objects;
 mod once;
 mod once_control;
 mod once_schedule;
+mod once_standby;
 mod reentrant_mutex;
 mod retry;
 mod revocation;

@@ -60,6 +60,10 @@ exported! {
     /// fails or dies. With a negative timeout it waits at most until the next run is due, and with 0 not at all. A call up to a
     /// minute before a scheduled time first waits for that time, if its timeout allows that.
     ///
+    /// With a negative timeout, at most eight calls wait for one run of a recurring job, and the others skip it. Such a call takes
+    /// over 10 s after a failure, and at once after a planned stop. Closing the client ends any wait for a recurring job with a
+    /// skip.
+    ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the servers do not answer in time, with ZKCOORD_STATUS_BAD_DATA if the job's
     /// record was written by another program, and with ZKCOORD_STATUS_NOT_AUTHORIZED or ZKCOORD_STATUS_QUOTA if the
     /// server refuses. With a negative timeout, it fails with ZKCOORD_STATUS_CONNECTION_LOST if no server answers for the
@@ -71,6 +75,19 @@ exported! {
     }
     /// `done` receives the new turn.
     async fn zkcoord_once_begin_async(done: zkcoord_turn_fn);
+}
+
+exported! {
+    /// Like zkcoord_once_begin(), for a program that needs the work of a job that does not recur, such as a migration.
+    ///
+    /// Fails with ZKCOORD_STATUS_NOT_DONE instead of skipping such a job, unless it is done. With a timeout of 0, it also skips
+    /// one that runs elsewhere or backs off.
+    #[must_use]
+    fn zkcoord_once_begin_checked(once: Option<&zkcoord_once>, timeout_ms: i64) -> *mut zkcoord_turn {
+        timed(given("once", once)?.0.begin_checked(), timeout_ms)
+    }
+    /// `done` receives the new turn.
+    async fn zkcoord_once_begin_checked_async(done: zkcoord_turn_fn);
 }
 
 exported! {

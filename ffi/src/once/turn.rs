@@ -22,7 +22,7 @@ use crate::time::{since_1970, timed};
 ///
 /// While it is the caller's turn, no other client runs the job. If the turn and its guard are freed without
 /// zkcoord_turn_succeed(), the run has failed, and the next client that asks runs the job, unless a run counts from its
-/// start.
+/// start. Without zkcoord_turn_start() either, that prints a warning.
 pub struct zkcoord_turn(Answer);
 
 enum Answer {
@@ -52,7 +52,7 @@ pub extern "C" fn zkcoord_turn_guard(turn: Option<&zkcoord_turn>) -> *mut zkcoor
 }
 
 /// Returns why it is not the caller's turn: "running" if another client runs the job, "done" if it has been run, "paused",
-/// or with a limit of attempts "backing_off" or "given_up". Returns NULL if it is the caller's turn, and for NULL. Valid
+/// "backing_off" after a failure, or "given_up" after its last attempt. Returns NULL if it is the caller's turn, and for NULL. Valid
 /// until the end of the process.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_turn_why(turn: Option<&zkcoord_turn>) -> *const c_char {

@@ -34,6 +34,7 @@ _OF_ERRORS: tuple[tuple[type[errors.ZkcoordError], int], ...] = (
     (errors.SequenceExhausted, EXHAUSTED),
     (errors.Indeterminate, INDETERMINATE),
     (errors.AcquireTimeout, TIMED_OUT),
+    (errors.JobNotDone, TIMED_OUT),
     (errors.LockLost, LOST),
     (errors.NotAuthorized, NOT_AUTHORIZED),
 )

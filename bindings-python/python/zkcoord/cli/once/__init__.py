@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import sys
 import time
 from contextlib import suppress
@@ -33,8 +34,12 @@ host to ask runs it again. The servers' clock decides when a run is due; see doc
 The command gets its scheduled time in ZKCOORD_DUE, like 2026-01-31T02:00:00Z. The rest of
 the environment and signals work as for zkcoord lock.
 
-A job that is backing off or given up exits with 75 even with --skip-ok. Each key has its own
-status, so pass --key to --status; without it, no key is checked and the exit code is 0.
+Without --timeout, at most eight processes stand by for one run of a recurring job, and the
+others skip it. They take over 10 s after a failure, and at once after a planned stop.
+
+A job that is backing off or given up exits with 75 even with --skip-ok. So does a key that is
+not done, unless it is running elsewhere and --timeout is 0. Each key has its own status, so
+pass --key to --status; without it, no key is checked and the exit code is 0.
 """
 _EPILOG = """\
 examples:
@@ -55,6 +60,8 @@ start or success may not have been recorded; 69 no server responds; 1 with --sta
 is overdue; 1 with --pause, --resume or --trigger, there is no such job. The rest are the
 same as for zkcoord lock.
 """
+# A variable or a command of a shell, or a placeholder of a template.
+_UNEXPANDED = re.compile(r"\$[A-Za-z_{(]|`.+`|\{\{|\A(\{\w+\}|<\w+>|%\w+%|%s)\Z")
 
 
 def add_to(commands: options.Commands) -> None:
@@ -112,7 +119,7 @@ def add_to(commands: options.Commands) -> None:
     parser.add_argument(
         "--skip-ok",
         action="store_true",
-        help="exit silently with 0 if the job is done, paused or still running elsewhere",
+        help="exit silently with 0 if the job is done, or recurs and is paused or running elsewhere",
     )
     parser.add_argument(
         "--timeout",
@@ -138,6 +145,11 @@ def run(given: argparse.Namespace, out: Console) -> int:
         return administer(given, out)
     if given.every is None and given.schedule is None and given.key is None:
         given.parser.error("one of the arguments --every --schedule --key is required")
+    if given.key is not None and _UNEXPANDED.search(given.key):
+        given.parser.error(
+            f"--key {printable(given.key)} has a variable that was not expanded, so every later run would be "
+            "skipped: start this command through a shell, as in sh -c '...', or choose a key without it"
+        )
     command.check(given)
     started = time.monotonic()
     with options.connect(given) as client:
@@ -185,9 +197,15 @@ def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.Locked
     return code
 
 
+def _is_skip_ok(given: argparse.Namespace, why: str) -> bool:
+    """Returns ``False`` for a job without whose work ``zkcoord once --skip-ok ... && ./serve`` must not go on."""
+    if given.key is None:
+        return why in ("done", "running", "paused")
+    return why == "done" or (why == "running" and given.timeout == 0)
+
+
 def _not_its_turn(given: argparse.Namespace, out: Console, turn: NoTurn) -> int:
-    # Never report success for a job that has failed, or `zkcoord once ... && ./serve` would go on without it.
-    is_ok = given.skip_ok and turn.why not in ("backing_off", "given_up")
+    is_ok = given.skip_ok and _is_skip_ok(given, turn.why)
     if out.json or given.verbose or not (is_ok or given.quiet):
         who, since = printable(turn.by), local_time(turn.since)
         reason = {

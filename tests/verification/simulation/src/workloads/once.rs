@@ -118,6 +118,8 @@ impl Jobs {
         self.with(number, |history| history.asks[index] = ask);
         match value(outcome, &[ErrorCode::LockLost, ErrorCode::Indeterminate]) {
             Some(Ok(run)) => self.run(caller, number, index, run).await,
+            // A close ends the standby for a recurring job, which reports what it last knew.
+            Some(Err(_)) if self.every.is_some() && caller.is_closing() => {}
             Some(Err(Skip { why: SkipReason::Running, by, .. })) => self
                 .with(number, |history| check_running(history, Period::since(caller, span.began.time), &by)),
             Some(Err(_)) => self.with(number, |history| self.check_done(history, ask.span)),

@@ -1,0 +1,311 @@
+//! Calls that wait for another client's run of a job, and calls that must not be skipped in silence.
+
+use std::time::{Duration, Instant, SystemTime};
+
+use crate::once::{ask, connect, run};
+use crate::support::{DEADLINE, Sandbox, TIMEOUT, is_waiting, started};
+use zkcoord::{Client, Error, ErrorCode, Once, OnceRun, Op, Skip, SkipReason, State};
+use zkcoord_testkit::{Frame, Op as Request, eventually};
+
+const HOUR: Duration = Duration::from_secs(3600);
+const BACKOFF: Duration = Duration::from_secs(10);
+
+type Call = Op<Result<OnceRun, Skip>>;
+
+fn why(call: &mut Call) -> SkipReason {
+    call.wait_for(TIMEOUT).expect("it still stands by").unwrap().unwrap_err().why
+}
+
+fn fail(run: OnceRun) {
+    run.guard().release().timeout(TIMEOUT).wait().unwrap();
+}
+
+/// Starts `count` calls without a timeout, waits until all but `places` of them have been skipped, and returns the others.
+fn fill_places(job: &Once, count: usize, places: usize) -> Vec<Call> {
+    let mut calls = started((0..count).map(|_| job.begin()));
+    assert!(eventually(TIMEOUT, || {
+        calls.retain_mut(|call| call.wait_for(Duration::ZERO).map(|it| it.unwrap().unwrap_err()).is_none());
+        calls.len() <= places
+    }));
+    assert!(is_waiting(&mut calls[0]));
+    assert!(calls.iter_mut().all(|call| call.wait_for(Duration::ZERO).is_none()));
+    assert_eq!(calls.len(), places);
+    calls
+}
+
+#[test]
+fn eight_calls_stand_by_for_a_recurring_job_or_one_for_each_attempt() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    for (job, places) in [
+        (client.once("/every").every(HOUR), 8),
+        (client.once("/schedule").schedule("0 0 29 2 *").attempts(2), 8),
+        (client.once("/attempts").every(HOUR).attempts(11), 11),
+        (client.once("/keyed").key("v2"), 14),
+    ] {
+        let running = run(&job);
+        let mut calls = fill_places(&job, 14, places);
+        calls.extend(started([job.begin().timeout(TIMEOUT)]));
+        sandbox.await_children(&format!("{}/lock", job.path().unwrap()), places + 2);
+        running.succeed().timeout(TIMEOUT).wait().unwrap();
+        assert!(calls.iter_mut().all(|call| why(call) == SkipReason::Done));
+    }
+}
+
+#[test]
+fn calls_for_a_later_period_have_places_of_their_own() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").every(HOUR);
+    let overrunning = run(&job);
+    let mut earlier = started((0..20).map(|_| job.begin().timeout(2 * TIMEOUT)));
+    sandbox.await_children("/job/lock", 21);
+    // For this period, the waiters above have come during the last run, and the next has just begun.
+    let since = job.begin().timeout(Duration::ZERO).wait().unwrap().unwrap_err().since;
+    let period = 4 * since.elapsed().unwrap().max(Duration::from_secs(2));
+    std::thread::sleep(period * 3 / 4);
+    let mut later = fill_places(&sandbox.client().once("/job").every(period), 12, 8);
+    overrunning.succeed().timeout(TIMEOUT).wait().unwrap();
+    assert!(earlier.iter_mut().all(|call| why(call) == SkipReason::Done));
+    let has_turn = |call: &mut Call| call.wait_for(Duration::ZERO).is_some_and(|it| it.unwrap().is_ok());
+    assert!(eventually(TIMEOUT, || later.iter_mut().any(has_turn)));
+}
+
+#[test]
+fn calls_that_wait_for_the_next_attempt_need_a_place_and_start_it_at_a_trigger() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").every(HOUR).attempts(3);
+    for _ in 0..2 {
+        fail(run(&job));
+        job.trigger().wait().unwrap();
+    }
+    let job = job.attempts(4);
+    fail(run(&job));
+    // The back-off is 40 s. The first call has the mutex, and is the one that will run the job.
+    let mut first = fill_places(&job, 1, 1);
+    sandbox.await_children("/job/lock", 1);
+    let _others = fill_places(&job, 12, 8);
+    assert!(!job.status().wait().unwrap().running);
+    assert_eq!(ask(&job).unwrap_err().why, SkipReason::BackingOff);
+    job.trigger().wait().unwrap();
+    assert!(first[0].wait_for(BACKOFF).unwrap().unwrap().is_ok());
+}
+
+#[test]
+fn a_standby_without_a_timeout_backs_off_after_a_failure() {
+    let sandbox = Sandbox::new();
+    let [job, other] = ["a", "b"].map(|name| connect(&sandbox, name).once("/job").every(HOUR));
+    let failing = run(&job);
+    let mut standby = started([other.begin()]).remove(0);
+    sandbox.await_children("/job/lock", 2);
+    assert!(is_waiting(&mut standby));
+    let failed = Instant::now();
+    fail(failing);
+    assert!(eventually(TIMEOUT, || !job.status().wait().unwrap().running));
+    let _second = standby.wait_for(BACKOFF + TIMEOUT).unwrap().unwrap().unwrap();
+    assert!(failed.elapsed() >= BACKOFF);
+    assert!(job.status().wait().unwrap().running);
+}
+
+#[test]
+fn a_standby_takes_over_at_once_after_a_planned_stop_at_a_trigger_or_with_a_timeout() {
+    let sandbox = Sandbox::new();
+    for case in ["stop", "trigger", "timeout"] {
+        let job = sandbox.client().once(format!("/{case}")).every(HOUR);
+        let ending = run(&job);
+        let timeout = if case == "timeout" { TIMEOUT } else { Duration::MAX };
+        let mut standby = started([job.begin().timeout(timeout)]).remove(0);
+        sandbox.await_children(&format!("/{case}/lock"), 2);
+        assert!(is_waiting(&mut standby));
+        if case == "stop" {
+            ending.note_planned_stop();
+        }
+        fail(ending);
+        if case == "trigger" {
+            assert!(is_waiting(&mut standby));
+            job.trigger().wait().unwrap();
+        }
+        let next = standby.wait_for(BACKOFF - 2 * DEADLINE).expect(case).unwrap().unwrap();
+        next.succeed().wait().unwrap();
+        assert!(sandbox.observer.data(&sandbox.path(&format!("/{case}/record.control"))).unwrap().is_none());
+    }
+}
+
+#[test]
+fn the_back_off_of_a_standby_ends_before_the_period_or_max_delay() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let now = SystemTime::UNIX_EPOCH.elapsed().unwrap().as_secs();
+    let schedule = format!("{} {} {} * * *", now % 60, now / 60 % 60, now / 3600 % 24);
+    for job in
+        [client.once("/late").schedule(schedule).max_delay(BACKOFF), client.once("/short").every(BACKOFF)]
+    {
+        let failing = run(&job);
+        let (mut standby, due) = (started([job.begin()]).remove(0), failing.guard().due());
+        sandbox.await_children(&format!("{}/lock", job.path().unwrap()), 2);
+        assert!(is_waiting(&mut standby));
+        fail(failing);
+        assert_eq!(standby.wait_for(TIMEOUT).unwrap().unwrap().unwrap().guard().due(), due);
+    }
+}
+
+#[test]
+fn a_close_skips_a_recurring_job_and_fails_any_other() {
+    let sandbox = Sandbox::new();
+    let jobs = |client: &Client| {
+        let recurring = ["/running", "/failed"].map(|path| client.once(path).every(HOUR));
+        (recurring, client.once("/once"))
+    };
+    let (closing, ([running, failed], once)) = (sandbox.client(), jobs(&connect(&sandbox, "a")));
+    let (_runs, failing) = ([run(&running), run(&once)], run(&failed));
+    let ([running, failed], once) = jobs(&closing);
+    let mut calls =
+        started([running.begin(), running.begin().timeout(2 * TIMEOUT), failed.begin(), once.begin()]);
+    for (job, contenders) in [("running", 3), ("failed", 2), ("once", 2)] {
+        sandbox.await_children(&format!("/{job}/lock"), contenders);
+    }
+    assert!(is_waiting(&mut calls[2]));
+    fail(failing);
+    assert!(eventually(TIMEOUT, || !failed.status().wait().unwrap().running));
+    assert!(is_waiting(&mut calls[2]));
+    closing.close().timeout(TIMEOUT).wait().unwrap();
+    for (call, why) in
+        calls.iter_mut().zip([SkipReason::Running, SkipReason::Running, SkipReason::BackingOff])
+    {
+        let skip = call.wait_for(TIMEOUT).unwrap().unwrap().unwrap_err();
+        assert_eq!((skip.why, skip.by.as_str()), (why, "a"));
+    }
+    assert_eq!(calls[3].wait_for(TIMEOUT).unwrap().unwrap_err().code(), ErrorCode::Closed);
+    assert_eq!(running.begin().wait().unwrap_err().code(), ErrorCode::Closed);
+}
+
+#[test]
+fn leaving_ends_a_standby_during_an_outage() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let _running = run(&sandbox.client().once("/job").every(HOUR));
+    let job = client.once("/job").every(HOUR);
+    let mut standby = started([job.begin()]).remove(0);
+    sandbox.await_children("/job/lock", 2);
+    assert!(is_waiting(&mut standby));
+    proxy.refuse(true);
+    assert!(eventually(TIMEOUT, || client.state().unwrap() == State::Suspended));
+    job.leave();
+    assert_eq!(why(&mut standby), SkipReason::Running);
+}
+
+#[test]
+fn a_standby_whose_period_ends_in_a_short_outage_waits_for_the_servers() {
+    let sandbox = Sandbox::new();
+    let (proxy, period) = (sandbox.proxy(), Duration::from_secs(6));
+    let builder = Client::builder(format!("{}{}", proxy.address(), sandbox.root)).connect_timeout(TIMEOUT);
+    let client = builder.session_timeout(period / 3).connect().wait().unwrap();
+    let _running = run(&sandbox.client().once("/job").every(period));
+    let mut standby = started([client.once("/job").every(period).begin()]).remove(0);
+    sandbox.await_children("/job/lock", 2);
+    proxy.refuse(true);
+    assert!(standby.wait_for(period + DEADLINE).is_none());
+    proxy.refuse(false);
+    assert_eq!(why(&mut standby), SkipReason::Running);
+}
+
+#[test]
+fn standbys_learn_that_a_job_is_done_without_its_mutex() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let jobs = |client: &Client| [client.once("/keyed").key("v2"), client.once("/every").every(HOUR)];
+    for (mine, theirs) in jobs(&client).into_iter().zip(jobs(&sandbox.client())) {
+        let (running, lock) = (run(&mine), format!("{}/lock", mine.path().unwrap()));
+        // This contender gets the mutex after the run, and keeps it.
+        let _ahead = started([client.mutex(&lock).acquire()]);
+        sandbox.await_children(&lock, 2);
+        let mut standbys = started([theirs.begin(), theirs.begin().timeout(2 * TIMEOUT)]);
+        sandbox.await_children(&lock, 4);
+        running.succeed().timeout(TIMEOUT).wait().unwrap();
+        assert!(standbys.iter_mut().all(|call| why(call) == SkipReason::Done));
+        sandbox.await_children(&lock, 1);
+    }
+}
+
+#[test]
+fn a_replica_that_has_waited_for_the_first_run_of_a_job_serves_the_second() {
+    let sandbox = Sandbox::new();
+    let period = Duration::from_secs(3);
+    let [mine, theirs] = [sandbox.client(), sandbox.client()].map(|client| client.once("/job").every(period));
+    let mutex = sandbox.client().mutex("/job/lock");
+    let (gate, mut first) = (mutex.acquire().wait().unwrap(), mine.begin().timeout(TIMEOUT));
+    assert!(is_waiting(&mut first));
+    let mut ahead = started([mutex.acquire()]);
+    sandbox.await_children("/job/lock", 3);
+    let serving = theirs.run_loop().unwrap();
+    sandbox.await_children("/job/lock", 4);
+    drop(gate);
+    first.wait_for(TIMEOUT).unwrap().unwrap().unwrap().succeed().wait().unwrap();
+    sandbox.await_children("/job/lock", 1);
+    ahead.clear();
+    assert!(serving.next().timeout(TIMEOUT).wait().unwrap().is_some());
+}
+
+#[test]
+fn a_new_key_that_was_finished_after_its_read_is_skipped_although_its_mutex_is_new() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let (client, other) = (sandbox.client_through(&proxy), sandbox.client());
+    run(&other.once("/jobs").key("first")).succeed().wait().unwrap();
+    proxy.clear_frames();
+    proxy.hold_replies(true);
+    let mut asking = started([client.once("/jobs").key("new").begin().timeout(Duration::ZERO)]).remove(0);
+    let is_read = |frames: &[Frame]| frames.iter().filter(|it| it.is_reply(Request::GetData)).count() >= 2;
+    assert!(proxy.wait_for(TIMEOUT, is_read));
+    run(&other.once("/jobs").key("new")).succeed().wait().unwrap();
+    // The servers do that once a minute, and may have done it already.
+    drop(sandbox.observer.delete(&sandbox.path("/jobs/key=new/lock")));
+    proxy.hold_replies(false);
+    assert_eq!(why(&mut asking), SkipReason::Done);
+}
+
+#[tokio::test]
+async fn run_fails_unless_a_job_that_does_not_recur_is_done() {
+    let sandbox = Sandbox::new();
+    let client = connect(&sandbox, "a");
+    let outcomes = async |job: &Once| {
+        let mut outcomes = Vec::new();
+        for timeout in [Duration::ZERO, DEADLINE] {
+            outcomes.push(match job.run(async |_| Ok::<_, Error>(()), timeout).await {
+                Ok(ran) => format!("{ran:?}"),
+                Err(error) => error.to_string(),
+            });
+        }
+        outcomes
+    };
+    let not_done = |why: &str| format!("NOT_DONE: job /job is not done: it {why}");
+    let job = client.once("/job").attempts(2);
+    let first = run(&job);
+    assert_eq!(outcomes(&job).await, ["None", &not_done("is still running on \"a\"")]);
+    fail(first);
+    let backing_off = not_done("has failed on \"a\", and is backing off before its next attempt");
+    assert_eq!(outcomes(&job).await, ["None", &backing_off]);
+    let given_up = not_done("is given up, because its last attempt has failed on \"a\"; trigger another");
+    assert_eq!(outcomes(&job.clone().attempts(1)).await, [&*given_up; 2]);
+    job.pause().await.unwrap();
+    assert_eq!(outcomes(&job).await, [&*not_done("was paused by \"a\"; resume it"); 2]);
+    assert_eq!(outcomes(&job.clone().every(HOUR)).await, ["None"; 2]);
+    job.resume().await.unwrap();
+    job.trigger().await.unwrap();
+    assert_eq!(outcomes(&job).await, ["Some(())", "None"]);
+}
+
+#[test]
+fn a_client_that_keeps_alternating_between_two_jobs_on_one_path_is_refused() {
+    let sandbox = Sandbox::new();
+    let client = sandbox.client();
+    let [hourly, rare] = [client.once("/job").every(HOUR), client.once("/job").schedule("0 0 29 2 *")];
+    run(&hourly).succeed().wait().unwrap();
+    for job in [&rare, &client.once("/job"), &hourly, &rare] {
+        assert_eq!(ask(job).unwrap_err().why, SkipReason::Done);
+    }
+    let error = hourly.begin().wait().unwrap_err();
+    assert_eq!(error.code(), ErrorCode::InvalidArgument);
+    assert!(error.message().contains("the schedule \"0 0 29 2 *\" in UTC and the period 3600s"), "{error}");
+    assert_eq!(ask(&hourly).unwrap_err().why, SkipReason::Done);
+}
