@@ -11,13 +11,14 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from conftest import TIMEOUT, Proxied, Sandbox, eventually
+from conftest import TIMEOUT, Background, Proxied, Sandbox, eventually
 from documents import ROOT, blocks, noted
 from zkcoord import Client, connect, shared_client
 
@@ -162,6 +163,32 @@ def test_celery_runs_a_task_once_though_every_host_has_a_beat(
         assert beat.apply_async(beat.schedule["report"]).successful()
     assert written == ["report"]
     assert_is_due_tonight(client)
+
+
+@pytest.mark.parametrize("mark", ["celery", "apscheduler"])
+def test_a_scheduler_waits_for_its_time_but_not_for_another_host(
+    sandbox: Sandbox, client: Client, monkeypatch: pytest.MonkeyPatch, mark: str
+) -> None:
+    monkeypatch.setenv("ZKCOORD_HOSTS", sandbox.hosts)
+    monkeypatch.setenv("CELERY_BROKER_URL", "memory://")
+    client.once("/jobs/report").run(list)
+    # The scheduler calls at once, because its clock is some seconds ahead.
+    due = datetime.now(UTC) + timedelta(seconds=6)
+    schedule = f"{due.second} {due.minute} {due.hour} * * *"
+    names: dict[str, Any] = {"__name__": mark, "write_report": Mock()}
+    exec(recipe("python", mark).replace(f"0 {HOUR} * * *", schedule), names)
+    call = names["report"]
+    if mark == "apscheduler":
+        (job,) = names["scheduler"].get_jobs()
+        names["scheduler"].shutdown()
+        call = partial(job.func, *job.args, **job.kwargs)
+    call()
+    assert names["write_report"].call_count == 1
+    client.once("/jobs/report").trigger()
+    with client.once("/jobs/report", schedule=schedule, tz="UTC").begin():
+        Background(call).finish()
+    assert names["write_report"].call_count == 1
+    (names["client"]() if mark == "celery" else names["client"]).close()
 
 
 def test_celery_closes_the_client_of_a_child(load: Callable[[str], dict[str, Any]], client: Client) -> None:

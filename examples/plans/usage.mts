@@ -88,5 +88,6 @@ export async function billLastMonth(
   const month = monthOf(Date.parse(thisMonth) - DAY, 'UTC')
   const tokens = monthlyTokens(client, customer, month)
   const job = client.once(keyPath('/plans/invoices', customer.name), { key: month })
-  await job.run(async () => invoice(month, await tokens.count({ timeout })), { timeout })
+  // Don't stand by for another replica. If that one fails, the next call bills the month.
+  await job.run(async () => invoice(month, await tokens.count({ timeout })), { timeout: 0 })
 }

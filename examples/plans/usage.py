@@ -80,4 +80,5 @@ def bill_last_month(
     last_day = today.replace(day=1) - timedelta(days=1)
     month, tokens = f"{last_day:%Y-%m}", monthly_tokens(client, customer, last_day)
     job = client.once(key_path("/plans/invoices", customer.name), key=month)
-    job.run(lambda: invoice(month, tokens.count(timeout=TIMEOUT)), timeout=TIMEOUT)
+    # Don't stand by for another replica. If that one fails, the next call bills the month.
+    job.run(lambda: invoice(month, tokens.count(timeout=TIMEOUT)), timeout=0)
