@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::support::peer::Peer;
 use crate::support::{Sandbox, TIMEOUT};
-use zkcoord::{Client, Contender, Depth, Library, Mutex, Queue, Scheme};
+use zkcoord::{Client, Contender, Depth, ErrorCode, Library, Mutex, Queue, Scheme};
 use zkcoord_testkit::shared;
 
 fn curator() -> Peer {
@@ -200,4 +200,17 @@ fn objects_of_other_libraries_are_listed_by_their_kind() {
         held.clone().count() == 4 && held.clone().all(|it| it.holder.as_ref() == Some(&holder)),
         "{all:?}"
     );
+}
+
+#[test]
+fn a_leader_latch_is_not_asked_to_release() {
+    let sandbox = Sandbox::new();
+    let (mut java, client) = (curator(), ours(&sandbox));
+    java.ask(&format!("acquire latch {} 20000", sandbox.path("/latch")));
+    let leader = || client.mutex("/latch").inspect().timeout(TIMEOUT).wait().unwrap()[0].clone();
+    let before = leader();
+    let error = client.request_revoke(&before.node).timeout(TIMEOUT).wait().unwrap_err();
+    assert_eq!(error.code(), ErrorCode::InvalidArgument);
+    assert!(error.message().contains("LeaderLatch"), "{error}");
+    assert_eq!(leader().identity, before.identity);
 }

@@ -244,6 +244,11 @@ impl<'a> ContenderName<'a> {
         }
     }
 
+    /// Returns whether the node is a candidate of Curator's `LeaderLatch`.
+    pub(crate) fn is_leader_latch(&self) -> bool {
+        self.name.contains("-latch-")
+    }
+
     /// Returns whether the node may be a write lock that its owner can downgrade, by creating a read lock with the same number.
     /// Curator (from 5.5) and zkcoord do that. In kazoo's scheme, zkcoord's mutexes count too, because they are named like its
     /// write locks.
@@ -368,6 +373,7 @@ mod tests {
         {
             assert_eq!(ContenderName::parse(name), None, "{name}");
         }
+        assert_eq!(ContenderName::parse("_zkcoord-why-0000000007-lock-999999999"), None);
     }
 
     #[test]

@@ -14,10 +14,9 @@ pub(crate) struct Summary {
     pub(crate) waiters: usize,
 }
 
-/// The text before the sequence number in the nodes of Curator's semaphore and leader latch. `ContenderName` cannot tell these
-/// from the names of ZooKeeper's own recipes, which also end in a dash.
+/// The text before the sequence number in the nodes of Curator's semaphore. `ContenderName` cannot tell these from the names of
+/// ZooKeeper's own recipes, which also end in a dash.
 const LEASE: &str = "-lease-";
-const LATCH: &str = "-latch-";
 
 impl Summary {
     /// Returns the queue of the contenders among the names of a directory's children, if there are any.
@@ -25,11 +24,12 @@ impl Summary {
         let mut parsed = contenders_among(names);
         parsed.retain(ContenderName::is_known);
         let first = parsed.first()?;
-        let all_are = |end| parsed.iter().all(|contender| contender.name.contains(end));
         let any = |kind| parsed.iter().any(|contender| contender.purpose() == kind);
         let purpose = match () {
-            () if all_are(LEASE) => None,
-            () if all_are(LATCH) || any(Kind::Election) => Some(Kind::Election),
+            () if parsed.iter().all(|contender| contender.name.contains(LEASE)) => None,
+            () if parsed.iter().all(ContenderName::is_leader_latch) || any(Kind::Election) => {
+                Some(Kind::Election)
+            }
             () if any(Kind::Read) || any(Kind::Write) => Some(Kind::Write),
             () if any(Kind::Load) => Some(Kind::Load),
             () => Some(Kind::Mutex),
