@@ -26,6 +26,7 @@ def test_holders_and_waiters_are_listed(sandbox: Sandbox, client: Client) -> Non
         first, holder, waiter = ran.out.splitlines()
         assert (ran.code, ran.err, first) == (0, "", "/lock")
         assert holder.startswith("holder (read)  ")
+        assert holder.split()[3] == waiter.split()[3] == "queued"
         assert holder.split()[-2:] == ["zkcoord", guard.node.rpartition("/")[2]]
         assert waiter.split()[:3] == ["waiter", "the\\x1b[31m", "next"]
         found = call(sandbox, "inspect", "--json", "/lock").json()

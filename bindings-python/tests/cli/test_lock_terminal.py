@@ -82,7 +82,7 @@ def test_progress_is_one_line_that_is_removed(
         terminal = Terminal(sandbox, "lock", "/lock", "--", "echo", "ran")
         terminals.append(terminal)
         for _ in range(2):
-            terminal.await_text(r"\r\x1b\[Kzkcoord: /lock: 1st in line, held by \S+ for \d+ s")
+            terminal.await_text(r"\r\x1b\[Kzkcoord: /lock: 1st in line, held by \S+ for at most \d+ s")
     terminal.await_text(r"\r\x1b\[Kran\r\n")
     assert terminal.process.wait(TIMEOUT) == 0
 

@@ -17,6 +17,12 @@ def test_objects_are_listed_with_their_holders(sandbox: Sandbox, client: Client)
     assert call(sandbox, "ls", "/none").out == "there is no lock, counter or other object at or below /none\n"
 
 
+def test_each_time_is_named(sandbox: Sandbox, client: Client) -> None:
+    with client.once("/job").begin(), client.mutex("/lock"):
+        rows = [line.split() for line in call(sandbox, "ls", "/").out.splitlines()]
+    assert [row[3] for row in rows] == ["TIME", "began", "queued"]
+
+
 def test_the_parent_of_locks_points_to_ls(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/locks/report"):
         assert "`zkcoord ls /locks`" in call(sandbox, "inspect", "/locks").out

@@ -14,6 +14,8 @@ from zkcoord.errors import AcquireTimeout, BadData, ConnectionLost, SessionExpir
 _DESCRIPTION = """\
 Lists the holders and waiters of the lock, semaphore, election or job at PATH in order,
 whichever library they use. Warns about libraries that do not see each other.
+
+The time is when each one queued. A holder may have been granted the lock much later.
 """
 _EPILOG = """\
 examples:
@@ -102,6 +104,6 @@ def _as_text(path: str, queue: Queue, missing: bool, out: Console) -> str:
 
 
 def _row(each: Contender) -> tuple[str, ...]:
-    since = each.waiting_since.astimezone().strftime("%Y-%m-%d %H:%M:%S")
+    queued = each.waiting_since.astimezone().strftime("%Y-%m-%d %H:%M:%S")
     role = f"{each.role} (read)" if each.mode == "read" else each.role
-    return role, printable(each.identity), f"since {since}", each.library, each.node.rpartition("/")[2]
+    return role, printable(each.identity), f"queued {queued}", each.library, each.node.rpartition("/")[2]

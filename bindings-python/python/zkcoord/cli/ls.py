@@ -12,6 +12,9 @@ _DESCRIPTION = """\
 Lists the locks, counters, rate limiters, jobs, groups, values and other objects at and under
 PATH, whichever library created them, with their holders and the number of waiters. Free locks
 are not listed, because the servers delete them.
+
+TIME is when the holder queued, which may be long before it was granted the lock, or when a
+job's last run began. For shards, HOLDER is the oldest one that keeps another worker waiting.
 """
 _EPILOG = """\
 examples:
@@ -19,7 +22,7 @@ examples:
   zkcoord ls -r /              everything
   zkcoord ls -r --json / | jq -r '.objects[] | select(.waiters > 0).path'
 """
-_HEADER = ("KIND", "PATH", "HOLDER", "SINCE", "WAITERS", "DETAIL")
+_HEADER = ("KIND", "PATH", "HOLDER", "TIME", "WAITERS", "DETAIL")
 
 
 def add_to(commands: options.Commands) -> None:
@@ -66,6 +69,7 @@ def _as_text(path: str, found: list[ObjectInfo], out: Console) -> str:
 
 
 def _row(found: ObjectInfo) -> tuple[str, ...]:
-    since = found.since.astimezone().strftime("%Y-%m-%d %H:%M:%S") if found.since else "-"
+    event = "began" if found.kind == "once" else "queued"
+    time = f"{event} {found.since.astimezone():%Y-%m-%d %H:%M:%S}" if found.since else "-"
     holder = "-" if found.holder is None else printable(found.holder)
-    return found.kind, printable(found.path), holder, since, str(found.waiters), printable(found.detail)
+    return found.kind, printable(found.path), holder, time, str(found.waiters), printable(found.detail)

@@ -76,7 +76,8 @@ class Progress:
         text = f"{_ordinal(place)} in line"
         if held:
             more = f" and {len(held) - 1} more" if len(held) > 1 else ""
-            text += f", held by {printable(held[0][0])}{more} for {seconds(held[0][1])}"
+            bound = "" if holders[0].node in self._held_since else "at most "
+            text += f", held by {printable(held[0][0])}{more} for {bound}{seconds(held[0][1])}"
         return place, path, held, text
 
     def _held_for(self, path: str, holder: Contender, mine: Contender) -> float:

@@ -160,7 +160,8 @@ members, where data is null if it is not UTF-8:
    "data_base64": "cmVhZHk=", "since": "2026-01-31T12:00:00.123000+00:00",
    "session_id": "0x100017692dc000f"}]}
 
-ls, where holder and since may be null:
+ls, where holder and since may be null. since is when the holder queued, or
+when a job's last run began:
 
   {"path": "/", "objects": [{"path": "/locks/report", "kind": "mutex",
    "holder": "web-2:4711", "since": "2026-01-31T12:00:00.123000+00:00",
@@ -178,8 +179,9 @@ counter: {"path": "/counters/runs", "value": 42}
 value: {"path": "/config/mode", "data": "ready", "data_base64": "cmVhZHk=",
 "version": 3}. set omits version, and delete prints path and deleted.
 
-revoke: {"path": "/locks/report", "forced": false, "holders": [...]}, with
-contenders as for inspect.
+revoke: {"path": "/locks/report", "forced": false, "holders": [...],
+"still_holding": [...]}, with contenders as for inspect. still_holding lists
+those that were asked and have not released.
 
 once --status, where the times, duration and by may be null:
 
@@ -220,7 +222,8 @@ to the command:
 
   {"event": "waiting", "place": 3, "holders": [{"identity": "web-2:4711",
    "seconds": 12.0}]}
-      lock: the queue has changed. place is null while no server responds
+      lock: the queue has changed. place is null while no server responds.
+      seconds may include the time for which the holder waited
   {"event": "skipped", "why": "held"}
       lock --skip-ok: others hold the lock
   {"event": "leader", "identity": "web-2:4711"}

@@ -17,7 +17,7 @@ class Gauge(Enum):
     UNREADABLE = "zkcoord_scan_unreadable_objects", "The objects that could not be read completely."
     HOLDERS = "zkcoord_object_holders", "The holders, or the held permits of a semaphore."
     WAITERS = "zkcoord_object_waiters", "The callers that wait."
-    HOLDER_AGE = "zkcoord_object_holder_age_seconds", "The time since the first holder queued."
+    HOLDER_AGE = "zkcoord_object_holder_age_seconds", "The time since the first holder began to wait."
     HOLDER_TIME = "zkcoord_object_holder_timestamp_seconds", "The time at which the first holder queued."
     NUMBERS_USED = "zkcoord_object_sequence_numbers_used", "The used sequence numbers, of 2147483647."
     OVERDUE = "zkcoord_object_overdue", "1 if a job is overdue, otherwise 0."
