@@ -64,7 +64,11 @@ fields! {
         type: metric.r#type.name(),
         series: each(metric.series),
     }
-    ObjectInfo(object) { path, holder, since, waiters, detail, kind: object.kind.name() }
+    ObjectInfo(object) {
+        numbers_used: object.numbers_used(),
+        path, holder, since, waiters, detail,
+        kind: object.kind.name(),
+    }
     Queue(queue) { warnings, contenders: each(queue.contenders) }
     Series(series) { labels, value, sum, buckets }
     Skip(skip) { by, since, why: skip.why.name() }

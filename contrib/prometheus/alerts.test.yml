@@ -43,6 +43,51 @@ tests:
             exp_annotations: { summary: "/stuck has had the same holder for 15 minutes; waiters: 2" }
       - { alertname: ZkcoordHolderStuck, eval_time: 21m }
 
+  - name: callers give up on a mutex, which is not a question, a busy mutex, or healthy readers and permits
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="mutex", path="/tried"}', values: 1000x20 2000x5 }
+      - { series: 'zkcoord_object_waiters{kind="mutex", path="/tried"}', values: 0x26 }
+      - { series: 'zkcoord_object_sequence_numbers_used{kind="mutex", path="/tried"}', values: 1x4 2x4 3x4 4x11 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="mutex", path="/asked"}', values: 1000x25 }
+      - { series: 'zkcoord_object_waiters{kind="mutex", path="/asked"}', values: 0x25 }
+      - { series: 'zkcoord_object_sequence_numbers_used{kind="mutex", path="/asked"}', values: 1x4 2x4 3x15 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="mutex", path="/busy"}', values: 1000+1x25 }
+      - { series: 'zkcoord_object_waiters{kind="mutex", path="/busy"}', values: 0x25 }
+      - { series: 'zkcoord_object_sequence_numbers_used{kind="mutex", path="/busy"}', values: 1+50x25 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="rw_lock", path="/readers"}', values: 1000x25 }
+      - { series: 'zkcoord_object_waiters{kind="rw_lock", path="/readers"}', values: 0x25 }
+      - { series: 'zkcoord_object_sequence_numbers_used{kind="rw_lock", path="/readers"}', values: 1+50x25 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="semaphore", path="/permits"}', values: 1000x25 }
+      - { series: 'zkcoord_object_waiters{kind="semaphore", path="/permits"}', values: 0x25 }
+      - { series: 'zkcoord_object_sequence_numbers_used{kind="semaphore", path="/permits"}', values: 1+50x25 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="election", path="/leader"}', values: 1000x25 }
+      - { series: 'zkcoord_object_waiters{kind="election", path="/leader"}', values: 0x25 }
+      - { series: 'zkcoord_object_sequence_numbers_used{kind="election", path="/leader"}', values: 1+50x25 }
+    alert_rule_test:
+      - { alertname: ZkcoordHolderStuck, eval_time: 14m }
+      - alertname: ZkcoordHolderStuck
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, kind: mutex, path: /tried }
+            exp_annotations: { summary: /tried has had the same holder for 15 minutes; callers have given up }
+      - { alertname: ZkcoordHolderStuck, eval_time: 21m }
+
+  - name: a shard is stuck, and not just handed over by a worker that has held it for long
+    interval: 1m
+    input_series:
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="shards", path="/stuck"}', values: 1000x25 }
+      - { series: 'zkcoord_object_waiters{kind="shards", path="/stuck"}', values: 1x25 }
+      - { series: 'zkcoord_object_holder_timestamp_seconds{kind="shards", path="/deploy"}', values: _x16 1000 stale }
+      - { series: 'zkcoord_object_waiters{kind="shards", path="/deploy"}', values: 0x15 1 0x8 }
+    alert_rule_test:
+      - { alertname: ZkcoordHolderStuck, eval_time: 14m }
+      - alertname: ZkcoordHolderStuck
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, kind: shards, path: /stuck }
+            exp_annotations: { summary: "/stuck has had the same holder for 15 minutes; waiters: 1" }
+
   - name: no candidate leads, for longer than a change of the leader takes
     interval: 1m
     input_series:

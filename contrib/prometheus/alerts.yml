@@ -13,14 +13,23 @@ groups:
           summary: '{{ $labels.instance }} has lost the {{ $labels.kind }} "{{ $labels.name }}": {{ $labels.reason }}'
 
       # Not by the holder's age, which includes its wait: in a long queue, every holder is old.
+      # Callers that time out or try are gone by the next scrape, but each has used a sequence number. That counts only for a mutex,
+      # because readers and permits that are granted use numbers too. `zkcoord why` uses one for each question.
+      # Shards report a holder only while it keeps a worker waiting, so a handover does not count.
       - alert: ZkcoordHolderStuck
         expr: |
-          zkcoord_object_waiters{kind=~"mutex|rw_lock|semaphore"} > 0
+          zkcoord_object_waiters{kind=~"mutex|rw_lock|semaphore|shards"}
           and zkcoord_object_holder_timestamp_seconds == zkcoord_object_holder_timestamp_seconds offset 15m
+          and (
+            zkcoord_object_waiters > 0
+            or zkcoord_object_sequence_numbers_used{kind="mutex"} - zkcoord_object_sequence_numbers_used offset 15m >= 3
+          )
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.path }} has had the same holder for 15 minutes; waiters: {{ $value }}"
+          summary: >-
+            {{ $labels.path }} has had the same holder for 15 minutes;
+            {{ if $value }}waiters: {{ $value }}{{ else }}callers have given up{{ end }}
 
       # Services are judged separately, because their elections may have the same name, or none.
       # The first part needs the metrics of all candidates. The second needs only `zkcoord metrics`, to which an election without

@@ -8,6 +8,11 @@ use crate::error::{Error, Result};
 /// The name of the ephemeral child with which a sweep pins a node that it is about to delete.
 pub(crate) const SWEEP_PIN: &str = "_zkcoord-sweep";
 
+/// Returns whether a child of a lock's directory is a mailbox, in which a holder answers `zkcoord why`. It is no part of the lock.
+pub(crate) fn is_mailbox(name: &str) -> bool {
+    name.starts_with("_zkcoord-why-")
+}
+
 /// An absolute path below the client's chroot, checked by ZooKeeper's rules before anything is sent.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub(crate) struct ZnodePath(Arc<str>);

@@ -102,7 +102,42 @@ def test_the_workers_of_shards_are_counted(sandbox: Sandbox, client: Client) -> 
     out = call(sandbox, "metrics", "/").out
     shards.leave()
     worker.finish()
-    assert of_object(out, "shards", "/parts") == {"members": 1}
+    assert of_object(out, "shards", "/parts") == {"members": 1, "waiters": 0}
+
+
+def test_the_holder_of_a_shard_is_reported_while_it_keeps_a_worker_waiting(
+    sandbox: Sandbox, client: Client
+) -> None:
+    shards = client.shards("/parts", count=3)
+    # The worker gets only the first shard.
+    with (
+        sandbox.client().mutex("/parts/locks/2", identity="older").acquire() as older,
+        sandbox.client().mutex("/parts/locks/1", identity="newer"),
+    ):
+        worker = Background(lambda: shards.run(lambda _, guard: guard.lost.wait()))
+        for shard, contenders in enumerate((1, 2, 2)):
+            sandbox.await_children(f"/parts/locks/{shard}", contenders)
+        queued = client.mutex("/parts/locks/2").inspect()[0].waiting_since.timestamp()
+        found = of_object(call(sandbox, "metrics", "/").out, "shards", "/parts")
+        assert (found["waiters"], found["holder_timestamp_seconds"]) == (2, queued)
+        for arguments in (["-r", "/"], ["/"], ["/parts"]):
+            (listed,) = call(sandbox, "ls", "--json", *arguments).json()["objects"]
+            assert (listed["kind"], listed["holder"], listed["waiters"]) == ("shards", "older", 2)
+        older.release()
+        sandbox.await_children("/parts/locks/2", 1)
+        assert [(each.holder, each.waiters) for each in client.inspect_all("/")] == [("newer", 1)]
+    shards.leave()
+    worker.finish()
+
+
+def test_callers_that_have_left_have_used_sequence_numbers(sandbox: Sandbox, client: Client) -> None:
+    rival = sandbox.client().mutex("/a")
+    with client.mutex("/a"):
+        for _ in range(3):
+            assert rival.try_acquire() is None
+            sandbox.await_children("/a", 1)
+        found = of_object(call(sandbox, "metrics", "/").out, "mutex", "/a")
+    assert (found["waiters"], found["sequence_numbers_used"]) == (0, 4)
 
 
 @pytest.mark.parametrize(("number", "used"), [("2000000000", 2_000_000_001), ("-2147483648", 2**31 - 1)])

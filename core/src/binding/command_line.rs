@@ -4,6 +4,7 @@ use futures_util::future::join_all;
 
 use crate::client::{Client, ClientBuilder};
 use crate::context::Attempt;
+use crate::objects::ObjectInfo;
 use crate::once::Once;
 use crate::op::Op;
 use crate::path::ZnodePath;
@@ -32,6 +33,14 @@ impl Once {
     pub fn asking_once(mut self) -> Once {
         self.asks_once = true;
         self
+    }
+}
+
+#[doc(hidden)]
+impl ObjectInfo {
+    /// Returns how many sequence numbers a lock has used, including those of callers that have left.
+    pub fn numbers_used(&self) -> u32 {
+        self.numbers_used
     }
 }
 

@@ -14,7 +14,8 @@ impl Client {
     /// The owner decides: see [`Guard::on_revoke`](crate::Guard::on_revoke).
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT`, `TIMEOUT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
+    /// `INVALID_ARGUMENT` if the node is not a contender's, or belongs to a Curator `LeaderLatch`, whose next candidate would never
+    /// lead after the write. `TIMEOUT`, `NOT_AUTHORIZED`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
     /// Safe: the request may be repeated.
@@ -91,7 +92,8 @@ impl Client {
 
     /// Returns the objects at `path` itself, as [`inspect_all`](Client::inspect_all) lists them, without reading every child.
     ///
-    /// There is usually one or none, but a lock can share its path with a job, a counter or a value.
+    /// There is usually one or none, but a lock can share its path with a job, a counter or a value. The locks of shards are
+    /// not read, so shards have no holder or waiters here.
     ///
     /// # Errors
     /// As for [`inspect_all`](Client::inspect_all).

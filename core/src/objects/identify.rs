@@ -65,7 +65,7 @@ fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
         || objects.iter().any(|object| match object.kind {
             ObjectKind::Semaphore => [LEASES, LOCKS].contains(&name),
             ObjectKind::Once => [once::LOCK, once::RECORD, once::HISTORY, once::ADOPTIONS, once::CONTROL].contains(&name),
-            ObjectKind::Shards => name == WORKERS,
+            ObjectKind::Shards => [WORKERS, LOCKS].contains(&name),
             ObjectKind::MissGuard => is_key(name),
             _ => false,
         })
@@ -106,10 +106,7 @@ fn object_in_data(node: &Node) -> Option<ObjectInfo> {
         (_, Some(stripes)) => of(ObjectKind::StripedCounter, pluralize(stripes, "stripe", "stripes")),
         (Data::Window(window), _) => of(ObjectKind::WindowCounter, window.clone()),
         (Data::Limit(limit), _) => of(ObjectKind::RateLimiter, limit.clone()),
-        (Data::Shards(shards), _) => {
-            let workers = node.child(WORKERS).map_or(0, |workers| workers.members);
-            of(ObjectKind::Shards, format!("{shards}, {}", pluralize(workers, "worker", "workers")))
-        }
+        (Data::Shards(plan), _) => Some(shards(node, plan)),
         (Data::Number(value), _) => of(ObjectKind::Counter, value.to_string()),
         (Data::Unreadable, _) => of(ObjectKind::Unreadable, String::new()),
         _ if node.path == "/" || SERVER_NODES.iter().any(|own| node.path.starts_with(own)) => None,
@@ -118,6 +115,16 @@ fn object_in_data(node: &Node) -> Option<ObjectInfo> {
         (Data::Value(size), _) => of(ObjectKind::Value, pluralize(*size, "byte", "bytes")),
         _ => None,
     }
+}
+
+/// Returns the shards with this plan. Their holder is the oldest one that keeps another worker waiting.
+fn shards(node: &Node, plan: &str) -> ObjectInfo {
+    let workers = node.child(WORKERS).map_or(0, |workers| workers.members);
+    let detail = format!("{plan}, {}", pluralize(workers, "worker", "workers"));
+    let locks = || node.child(LOCKS).into_iter().flat_map(|locks| &locks.children);
+    let waiters = locks().filter_map(|lock| lock.queue.as_ref()).map(|queue| queue.waiters).sum();
+    let oldest = locks().flat_map(|lock| &lock.children).min_by_key(|holder| holder.created);
+    ObjectInfo { waiters, ..held_by(oldest, object_of(node, ObjectKind::Shards, detail)) }
 }
 
 /// Returns the group at this node, if it has a member. Children that were not read count as members.
@@ -130,7 +137,15 @@ fn group(node: &Node) -> Option<ObjectInfo> {
 }
 
 fn object_of(node: &Node, kind: ObjectKind, detail: String) -> ObjectInfo {
-    ObjectInfo { path: node.path.clone(), kind, holder: None, since: None, waiters: 0, detail }
+    ObjectInfo {
+        path: node.path.clone(),
+        kind,
+        holder: None,
+        since: None,
+        waiters: 0,
+        detail,
+        numbers_used: 0,
+    }
 }
 
 /// Returns the job at this node, if there is one.
@@ -182,7 +197,8 @@ fn semaphore(node: &Node) -> Option<ObjectInfo> {
         _ => return None,
     };
     let waiters = gate.and_then(|gate| gate.queue.as_ref()).map_or(0, length);
-    Some(semaphore_info(node, held, leases.children.first(), waiters))
+    let numbers_used = leases.numbers_used.max(gate.map_or(0, |gate| gate.numbers_used));
+    Some(ObjectInfo { numbers_used, ..semaphore_info(node, held, leases.children.first(), waiters) })
 }
 
 /// Returns the semaphore of kazoo at this node, if there is one. Its leases are children without a number.
@@ -218,7 +234,11 @@ fn lock(node: &Node, queue: &Summary) -> Option<ObjectInfo> {
     };
     let detail = if queue.holders > 1 { format!("{} readers", queue.holders) } else { String::new() };
     let first = node.child(&queue.first);
-    Some(ObjectInfo { waiters: queue.waiters, ..held_by(first, object_of(node, kind, detail)) })
+    Some(ObjectInfo {
+        waiters: queue.waiters,
+        numbers_used: node.numbers_used,
+        ..held_by(first, object_of(node, kind, detail))
+    })
 }
 
 /// Fills in the object's holder from the contender node `first`.

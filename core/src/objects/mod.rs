@@ -3,7 +3,7 @@
 //! 1. `sync`, and read the node at the path: its data, and the names of its children.
 //! 2. Read the next level in the same way. Requests of up to [`NODES_PER_READ`] nodes are pipelined, so each level takes one round trip.
 //!    In a queue, only the first holder is read, because the names tell the rest. If only the path's children are listed, one
-//!    child of each is read, to distinguish a group from a directory.
+//!    child of each is read, to distinguish a group from a directory. The holder of a shard is read only if another worker waits.
 //! 3. Go on until no level is left, or, if only the children of the path are listed, until everything is read that belongs to them.
 //! 4. Identify the nodes, from the top down (`identify.rs`).
 //!
@@ -139,15 +139,18 @@ pub struct ObjectInfo {
     /// The kind of the object.
     pub kind: ObjectKind,
     /// The identity of the client that holds the object, or of the first in the queue if several do. For a job, the client that
-    /// runs it.
+    /// runs it. For shards, the oldest holder that keeps another worker waiting.
     pub holder: Option<String>,
-    /// The time at which the holder queued, or at which the last run of a job began, by the server's clock.
+    /// The time at which the holder queued, or at which the last run of a job began, by the server's clock. The holder may
+    /// have been granted the lock much later.
     pub since: Option<SystemTime>,
     /// The number of callers that wait.
     pub waiters: usize,
     /// Human-readable details, such as the value of a counter, the limit of a rate limiter, or the number of permits that are
     /// held. May be empty.
     pub detail: String,
+    /// The number of children that were ever created in the directory of the lock's queue, or 0 if the object is not a lock.
+    pub(crate) numbers_used: u32,
 }
 
 /// Lists the objects at `path` and, with a `depth`, below it, sorted by path. No `path` stands for the root.

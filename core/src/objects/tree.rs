@@ -17,7 +17,7 @@ use crate::locks::queue::inspect::{MAX_IN_FLIGHT, NODES_PER_READ, Summary};
 use crate::locks::queue::node_name::ContenderName;
 use crate::locks::semaphore::LEASES;
 use crate::once::{self, Control, Record};
-use crate::path::name_of;
+use crate::path::{is_mailbox, name_of};
 use crate::runtime::compute;
 use crate::session::{Entry, Fault, Found, Link, Read, Refusal};
 use crate::shards::{self, WORKERS};
@@ -34,6 +34,9 @@ pub(super) struct Node {
     /// Milliseconds since 1970, by the server's clock.
     pub(super) created: i64,
     pub(super) queue: Option<Summary>,
+    /// The number of children that were ever created in it.
+    pub(super) numbers_used: u32,
+    shard_part: Option<ShardPart>,
     /// The number of stripes, or `None` if this is not a striped counter.
     pub(super) stripes: Option<usize>,
     /// The number of children whose names may be those of a miss guard's keys, or of kazoo's leases.
@@ -46,6 +49,15 @@ pub(super) struct Node {
     pub(super) count: usize,
     /// The children that were read, sorted by name.
     pub(super) children: Vec<Node>,
+}
+
+/// The place of a node among the locks of shards.
+#[derive(Clone, Copy, Debug)]
+enum ShardPart {
+    /// The directory of all locks.
+    Locks,
+    /// The lock of one shard.
+    Lock,
 }
 
 /// The meaning of a node's data.
@@ -119,6 +131,8 @@ impl Node {
             data,
             created,
             queue: Summary::of(names),
+            numbers_used: 0,
+            shard_part: None,
             stripes: is_striped.then_some(stripes),
             keys: count(is_key),
             has_tombstone: count(|name| name.starts_with(TOMBSTONE)) > 0,
@@ -134,12 +148,31 @@ impl Node {
         is_plain && self.queue.is_none() && self.stripes.is_none()
     }
 
+    /// Returns the place of the child with this name among the locks of shards.
+    fn shard_part_of(&self, child: &str) -> Option<ShardPart> {
+        match (&self.data, self.shard_part) {
+            (Data::Shards(_), _) if child == LOCKS => Some(ShardPart::Locks),
+            (_, Some(ShardPart::Locks)) => Some(ShardPart::Lock),
+            _ => None,
+        }
+    }
+
     /// Returns the paths of the children to read next: every possible object if `all` is set, and otherwise only the node's own
     /// parts. With `is_listed`, includes one child that shows whether the node is a group.
     fn next(&self, mut names: Vec<String>, all: bool, is_listed: bool) -> Vec<String> {
+        let parent = self.path.trim_end_matches('/');
+        let path_of = |name: &String| format!("{parent}/{name}");
+        match self.shard_part {
+            Some(ShardPart::Locks) => return names.iter().map(path_of).collect(),
+            // There may be thousands of shards, so read only the holders that keep a worker waiting.
+            Some(ShardPart::Lock) => {
+                let contended = self.queue.iter().filter(|queue| queue.waiters > 0);
+                return contended.map(|queue| path_of(&queue.first)).collect();
+            }
+            None => {}
+        }
         if let Data::Shards(_) = self.data {
-            // Skip the shards' locks. There may be thousands, and they add nothing to the listing.
-            names.retain(|name| name != LOCKS && name != shards::DRAINING);
+            names.retain(|name| name != shards::DRAINING);
         }
         let may_be_group = is_listed && self.may_be_group();
         let member = names.iter().filter(|name| may_be_group && may_be_member(name)).min().cloned();
@@ -154,8 +187,7 @@ impl Node {
                 || PARTS.contains(&name)
                 || is_key(name) && keys.next().is_some()
         };
-        let parent = self.path.trim_end_matches('/');
-        names.into_iter().filter(|name| is_read(name)).map(|name| format!("{parent}/{name}")).collect()
+        names.iter().filter(|name| is_read(name)).map(path_of).collect()
     }
 }
 
@@ -188,7 +220,12 @@ pub(super) async fn read(
         // Compute on another thread, because there may be hundreds of thousands of names, and this thread renews the leases.
         (nodes, level) = compute(move || {
             let mut next = Vec::new();
-            for (parent, node, names) in found {
+            for (parent, mut node, mut names) in found {
+                if depth.is_none() && matches!(node.data, Data::Shards(_)) {
+                    // The kind is known without the shards' locks, of which there may be thousands.
+                    names.retain(|name| name != LOCKS);
+                }
+                node.shard_part = nodes.get(parent).and_then(|(_, parent)| parent.shard_part_of(node.name()));
                 next.extend(node.next(names, all, parent == 0).into_iter().map(|path| (nodes.len(), path)));
                 nodes.push((parent, node));
             }
@@ -240,13 +277,13 @@ async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Res
     };
     let mut nodes = Vec::with_capacity(paths.len());
     for ((parent, path), (entry, names)) in paths.iter().zip(answers) {
-        let (mut data, created) = match entry {
-            Ok(entry) => (Data::read(name_of(path), &entry), entry.ctime),
+        let (mut data, created, numbers_used) = match entry {
+            Ok(entry) => (Data::read(name_of(path), &entry), entry.ctime, entry.children.created()),
             Err(Fault::Refused(Refusal::NoNode)) => continue,
-            Err(Fault::Refused(_)) => (Data::Unreadable, 0),
+            Err(Fault::Refused(_)) => (Data::Unreadable, 0, 0),
             Err(fault) => return Err(fault),
         };
-        let names = match names {
+        let mut names = match names {
             Err(Fault::Refused(Refusal::TooManyChildren(_))) => {
                 data = Data::Unreadable;
                 Vec::new()
@@ -254,7 +291,9 @@ async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Res
             Err(Fault::Refused(_)) => Vec::new(),
             names => names?,
         };
-        nodes.push((*parent, Node::new(path.clone(), data, created, &names), names));
+        names.retain(|name| !is_mailbox(name));
+        let node = Node { numbers_used, ..Node::new(path.clone(), data, created, &names) };
+        nodes.push((*parent, node, names));
     }
     Ok(nodes)
 }

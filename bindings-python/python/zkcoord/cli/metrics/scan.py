@@ -21,7 +21,7 @@ from zkcoord.cli.metrics.gauges import Gauge, Sample
 from zkcoord.client import Client
 from zkcoord.contender import Contender
 from zkcoord.errors import AcquireTimeout, ClosedError, ConnectionLost, SessionExpired, ZkcoordError
-from zkcoord.object_info import ObjectInfo
+from zkcoord.object_info import ObjectInfo, _with_numbers_used
 
 _LOCKS = ("mutex", "rw_lock", "semaphore", "election")
 # The kinds that have figures. The absence of the first ones would hide an alert, or raise one.
@@ -68,6 +68,7 @@ class Scanner:
         self._max_objects = max_objects
         self._timeout = timeout
         self._started = 0.0
+        self._numbers_used: dict[ObjectInfo, int] = {}
 
     def scan(self) -> Scan:
         """Reads all figures.
@@ -79,8 +80,11 @@ class Scanner:
         samples, problems = [Sample(Gauge.UP, {}, 1)], []
         # Paths may overlap, and Prometheus refuses a series that is there twice.
         found: dict[tuple[str, str], ObjectInfo] = {}
+        self._numbers_used = {}
         for path in self._paths:
-            below = self._client.inspect_all(path, recursive=True, timeout=self._time_left())
+            listing = self._client._native.inspect_all(path, True, self._time_left())
+            below = dict(_with_numbers_used(listing.wait()))
+            self._numbers_used |= below
             samples.append(Sample(Gauge.OBJECTS, {"path": path}, len(below)))
             found.update(((each.path, each.kind), each) for each in below)
         for each in found.values():
@@ -129,6 +133,8 @@ class Scanner:
                 yield Gauge.MEMBERS, _leading_number(found)
             case "shards":
                 yield Gauge.MEMBERS, int(found.detail.split()[-2])  # as in "64 shards, 3 workers"
+                yield Gauge.WAITERS, found.waiters
+                yield from _of_first_holder(found.since)
             case "striped_counter":
                 yield (
                     Gauge.VALUE,
@@ -147,12 +153,20 @@ class Scanner:
         yield from _of_holders(
             len(holders), len(queue) - len(holders), holders[0].waiting_since if holders else None
         )
-        yield from _of_numbers(queue)
+        yield from self._of_numbers(found, queue)
 
     def _of_semaphore(self, found: ObjectInfo) -> _Figures:
         # The held permits of kazoo are in no queue.
         yield from _of_holders(_leading_number(found), found.waiters, found.since)
-        yield from _of_numbers(self._queue(f"{found.path}/leases") + self._queue(f"{found.path}/locks"))
+        queue = self._queue(f"{found.path}/leases") + self._queue(f"{found.path}/locks")
+        yield from self._of_numbers(found, queue)
+
+    def _of_numbers(self, found: ObjectInfo, queue: list[Contender]) -> _Figures:
+        """The directory's count includes callers that have left, but only the names show an overflow."""
+        # Without its sign, a number that has overflowed is near the last one too.
+        numbers = [int(digits[0]) + 1 for each in queue if (digits := re.search(r"[0-9]{10}$", each.node))]
+        if used := max([self._numbers_used.get(found, 0), *numbers]):
+            yield Gauge.NUMBERS_USED, min(used, _LAST_NUMBER)
 
     def _of_job(self, found: ObjectInfo) -> _Figures:
         is_running = found.holder is not None
@@ -184,15 +198,11 @@ def _leading_number(found: ObjectInfo) -> int:
 def _of_holders(holders: int, waiters: int, since: datetime | None) -> _Figures:
     yield Gauge.HOLDERS, holders
     yield Gauge.WAITERS, waiters
+    yield from _of_first_holder(since)
+
+
+def _of_first_holder(since: datetime | None) -> _Figures:
     if since:
         yield Gauge.HOLDER_TIME, since.timestamp()
         # The clock of this machine may be behind that of the servers.
         yield Gauge.HOLDER_AGE, max(0.0, round(time.time() - since.timestamp(), 3))
-
-
-def _of_numbers(queue: list[Contender]) -> _Figures:
-    """Reads the numbers from the names, because ``client.access`` would cost four transactions for each lock."""
-    # Without its sign, a number that has overflowed is near the last one too.
-    numbers = [int(digits[0]) for each in queue if (digits := re.search(r"[0-9]{10}$", each.node))]
-    if numbers:
-        yield Gauge.NUMBERS_USED, min(max(numbers) + 1, _LAST_NUMBER)

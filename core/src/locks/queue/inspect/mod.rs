@@ -29,7 +29,7 @@ use super::node_name::{ContenderName, Kind, Library};
 use crate::context::{Attempt, Context};
 use crate::error::Result;
 use crate::op::Retry;
-use crate::path::{ZnodePath, name_of};
+use crate::path::{ZnodePath, is_mailbox, name_of};
 use crate::runtime::compute;
 use crate::session::{Entry, Fault, Link, Refusal};
 use look::QueueScan;
@@ -44,7 +44,7 @@ use warnings::warnings;
 /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
 /// let queue = client.mutex("/locks/report").inspect().await?;
 /// for holder in queue.iter().filter(|contender| contender.is_holder) {
-///     println!("held by {} since {:?}", holder.identity, holder.waiting_since);
+///     println!("held by {}, which queued at {:?}", holder.identity, holder.waiting_since);
 /// }
 /// # Ok(()) }
 /// ```
@@ -65,7 +65,7 @@ pub struct Contender {
     pub is_reader: bool,
     /// The library that created the node.
     pub library: Library,
-    /// The time at which it queued, by the server's clock.
+    /// The time at which it queued, by the server's clock. A holder may have been granted the lock much later.
     pub waiting_since: SystemTime,
 }
 
@@ -247,7 +247,7 @@ struct QueueNames {
 
 impl QueueNames {
     fn read(directory: String, mut names: Vec<String>) -> QueueNames {
-        let children = names.len();
+        let children = names.iter().filter(|name| !is_mailbox(name)).count();
         names.retain(|name| ContenderName::parse(name).is_some());
         names.sort_unstable();
         names.sort_by_cached_key(|name| ContenderName::parse(name).map(|name| name.sequence));
