@@ -57,10 +57,10 @@ impl Session {
         self.lapses.0.lock().last_loss_seen >= Some(time)
     }
 
-    /// Call this before `requester` waits in the lock queue at `directory`. It notifies this client's nodes in that queue that
-    /// were held during a lapse.
-    pub(crate) fn note_waiter_in(&self, directory: &ZnodePath, requester: Option<u64>) {
-        self.lapsed_in(directory).into_iter().for_each(|tracked| tracked.note_own_waiter(requester));
+    /// Call this before a call waits in the lock queue at `directory`. It notifies this client's nodes in that queue that were
+    /// held during a lapse.
+    pub(crate) fn note_waiter_in(&self, directory: &ZnodePath) {
+        self.lapsed_in(directory).into_iter().for_each(|tracked| tracked.note_own_waiter());
     }
 
     /// Returns this client's nodes in `directory` that were held during a lapse.

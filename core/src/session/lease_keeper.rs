@@ -15,6 +15,7 @@
 //! internal lock (the gate) of a semaphore. No user code relies on that node yet, so it is not lost when the lease ends, and
 //! the acquire keeps its place.
 
+use std::any::Any;
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -45,7 +46,7 @@ const MAX_CHECK_INTERVAL: Duration = Duration::from_millis(200);
 const DRAIN_CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// The session's view of a held node. It is a trait, so that the session does not depend on `locks/`.
-pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
+pub(crate) trait TrackedNode: Any + fmt::Debug + Send + Sync {
     /// Returns the session that the node depends on.
     fn session(&self) -> &Arc<Session>;
 
@@ -85,12 +86,8 @@ pub(crate) trait TrackedNode: fmt::Debug + Send + Sync {
     /// Records that the node is held during a lapse of the lease.
     fn note_lapse(&self);
 
-    /// Tells a node that was held during a lapse that `requester`, a thread or task of the same client, is about to wait for it.
-    fn note_own_waiter(self: Arc<Self>, requester: Option<u64>);
-
-    /// Tells a node that was held during a lapse that `requester` asks for its mutex. Returns `false` if that thread or task has
-    /// lost this node, and still runs a block under it.
-    fn yield_to(self: Arc<Self>, requester: u64) -> bool;
+    /// Tells a node that was held during a lapse that a call of the same client is about to wait for it.
+    fn note_own_waiter(&self);
 
     /// Notes that another client asks for the lock.
     fn request_revoke(&self);

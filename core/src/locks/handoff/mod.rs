@@ -166,7 +166,7 @@ impl LocalQueue {
         let had_task = std::mem::replace(&mut state.has_task, true);
         let lapsed = state.held_node.as_ref().filter(|held_node| held_node.has_lapsed()).cloned();
         drop(state);
-        lapsed.into_iter().for_each(|held_node| held_node.note_own_waiter(None));
+        lapsed.into_iter().for_each(|held_node| held_node.note_own_waiter());
         if let Some(held_node) = self.take_idle() {
             self.grant_or_release(context, &held_node);
         } else if !had_task {

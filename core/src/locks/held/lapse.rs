@@ -19,6 +19,8 @@ use std::sync::Arc;
 use super::hold::Hold;
 use super::state::Holder;
 use super::{HeldNode, HoldState};
+use crate::context::Context;
+use crate::path::ZnodePath;
 use crate::session::{Loss, TrackedNode};
 
 /// Turning a lapse into a loss (step 1).
@@ -109,7 +111,7 @@ impl HeldNode {
         }
     }
 
-    fn is_interrupted(&self) -> bool {
+    pub(crate) fn is_interrupted(&self) -> bool {
         self.has_lapsed() && self.session.is_loss_seen_since(self.since)
     }
 
@@ -126,13 +128,11 @@ impl HeldNode {
         })
     }
 
-    /// Called when the node's owner acquires the same lock again (step 4). Gives the node up if it was held through a lapse, no
-    /// block is running under it, and the program has seen a loss since. It does not matter which code saw the loss, because an
-    /// owner never passes its guard on.
-    pub(crate) fn give_up_for_reacquire(self: &Arc<HeldNode>) {
-        if !self.has_block() {
-            self.lose_if_interrupted();
-        }
+    /// Returns the nodes at `path` that `requester` has acquired, and held during a lapse (step 4).
+    pub(crate) fn lapsed_of(context: &Context, path: &ZnodePath, requester: u64) -> Vec<Arc<HeldNode>> {
+        let lapsed = context.supervisor().session_now().map(|session| session.lapsed_in(path));
+        let nodes = lapsed.into_iter().flatten().filter_map(HeldNode::of);
+        nodes.filter(|node| node.state.lock().requester == Some(requester)).collect()
     }
 
     /// Called when the node's owner re-enters the lock (step 4). Only warns, because a program that starts again after a loss
@@ -143,14 +143,9 @@ impl HeldNode {
         }
     }
 
-    /// Called when another acquire of this client is about to wait for this node (step 4). Warns if the wait may never end.
-    ///
-    /// `requester` identifies the caller when the acquire starts, and is `None` once the acquire has found that it must wait.
-    pub(super) fn warn_waiter(&self, requester: Option<u64>) {
-        // Don't warn about waiting for another thread's block, which normally ends by itself.
-        let may_wait_forever =
-            requester.map_or(!self.has_block(), |requester| self.was_acquired_by(requester));
-        if may_wait_forever && (self.is_retained() || self.has_lapsed() && self.is_current()) {
+    /// Warns that a call of this client waits for this node, if the program may have abandoned its guard (step 4).
+    pub(crate) fn warn_waiter(&self) {
+        if self.is_retained() || self.has_lapsed() && self.is_current() {
             self.warn_of_kept_guard("waits for");
         }
     }

@@ -1,4 +1,4 @@
-//! The owner of a lock, the role in which it asks for the lock, and the locks that it may acquire.
+//! The caller of an acquire, and the role in which it asks for the lock.
 
 use crate::locks::queue::node_name::Kind;
 
@@ -47,80 +47,5 @@ impl Role {
     /// Returns whether an owner may hold the lock several times.
     pub(crate) fn is_reentrant(self) -> bool {
         !matches!(self, Role::Mutex | Role::Election)
-    }
-}
-
-/// The decision on a request of an owner, given the roles in which it holds the lock already.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Verdict {
-    /// The owner queues like any other contender.
-    Queue,
-    /// The owner gets another hold on the node that it already holds.
-    Join,
-    /// The owner holds the write lock, and adds a read lock at the same position.
-    Downgrade,
-    /// The owner would deadlock on itself. The text explains why.
-    Refuse(&'static str),
-}
-
-pub(super) fn verdict(want: Role, held: &[Role]) -> Verdict {
-    let holds = |role| held.contains(&role);
-    if want.is_reentrant() && holds(want) {
-        return Verdict::Join;
-    }
-    match held.first() {
-        None => Verdict::Queue,
-        _ if want == Role::Read && holds(Role::Write) => Verdict::Downgrade,
-        _ if holds(Role::Mutex) || holds(Role::Election) => {
-            Verdict::Refuse("its owner holds it already, by a lock that is not reentrant")
-        }
-        _ if holds(Role::Reentrant) => Verdict::Refuse("its owner holds it already, as a reentrant mutex"),
-        _ if want == Role::Write => {
-            Verdict::Refuse("its owner holds the read lock, which cannot become a write lock")
-        }
-        _ => Verdict::Refuse("its owner holds it already, as a read/write lock"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_owner_without_a_lock_queues() {
-        for want in [Role::Mutex, Role::Reentrant, Role::Read, Role::Write] {
-            assert_eq!(verdict(want, &[]), Verdict::Queue);
-        }
-    }
-
-    #[test]
-    fn an_owner_shares_with_itself_or_downgrades_or_is_refused() {
-        use Role::{Election, Mutex, Read, Reentrant, Write};
-        let cases = [
-            (Reentrant, &[Reentrant, Reentrant][..], Verdict::Join),
-            (Read, &[Read], Verdict::Join),
-            (Write, &[Write], Verdict::Join),
-            (Read, &[Write], Verdict::Downgrade),
-            (Read, &[Write, Read], Verdict::Join),
-            (Write, &[Write, Read], Verdict::Join),
-        ];
-        for (want, held, expected) in cases {
-            assert_eq!(verdict(want, held), expected, "{want:?}, {held:?}");
-        }
-        let refused = [
-            (Mutex, Mutex),
-            (Election, Election),
-            (Mutex, Election),
-            (Mutex, Reentrant),
-            (Mutex, Write),
-            (Reentrant, Mutex),
-            (Reentrant, Read),
-            (Read, Mutex),
-            (Write, Reentrant),
-            (Write, Read),
-        ];
-        for (want, held) in refused {
-            assert!(matches!(verdict(want, &[held]), Verdict::Refuse(_)), "{want:?}, {held:?}");
-        }
     }
 }

@@ -312,7 +312,7 @@ impl PermitAttempt {
     /// Waits until the held permits or their total change, or the gate is lost (step 4).
     async fn await_change(&mut self, mut watch: Watch) {
         let Some(Ok(gate)) = self.gate.as_ref().map(Guard::hold) else { return };
-        gate.held_node().session().note_waiter_in(&self.leases, None);
+        gate.held_node().session().note_waiter_in(&self.leases);
         let total_watch = self.total_watch.as_mut();
         let has_new_total = async {
             match total_watch {
