@@ -6,27 +6,27 @@ const scopes = new AsyncLocalStorage<number[]>()
 const active = new Set<number>()
 
 /**
- * Calls `fn` as the function that was announced to the core with this owner.
+ * Calls `fn` as the function that was announced to the core with this scope id.
  *
  * @internal
  */
-export async function inFunctionScope<T>(owner: number, fn: () => T | PromiseLike<T>): Promise<T> {
-  active.add(owner)
+export async function inFunctionScope<T>(scope: number, fn: () => T | PromiseLike<T>): Promise<T> {
+  active.add(scope)
   try {
-    return await scopes.run([...enclosingFunctions(), owner], fn)
+    return await scopes.run([...enclosingFunctions(), scope], fn)
   } finally {
-    active.delete(owner)
+    active.delete(scope)
     // Before Node 24, an enabled storage slows down every promise of the thread.
     if (active.size === 0) scopes.disable()
   }
 }
 
 /**
- * Returns the owners of the functions that the caller is inside of.
+ * Returns the scope ids of the functions that the caller is inside of.
  *
  * @internal
  */
 export function enclosingFunctions(): number[] {
   // A timer inherits the scope of a function that may have ended, so the list could grow forever.
-  return scopes.getStore()?.filter((owner) => active.has(owner)) ?? []
+  return scopes.getStore()?.filter((scope) => active.has(scope)) ?? []
 }

@@ -62,9 +62,9 @@ export async function drive<T>(
   }
   const calls = new Set<Promise<void>>()
 
-  const call = async (work: Work, guard: Guard, owner: number) => {
+  const call = async (work: Work, guard: Guard, scope: number) => {
     try {
-      const running = inFunctionScope(owner, () => fn(work.shard, guard)).finally(() => guard.unwatch())
+      const running = inFunctionScope(scope, () => fn(work.shard, guard)).finally(() => guard.unwatch())
       const result = check.finished('fn', await running)
       if (complete(work, [null, false]) === 'return') end ??= { result }
     } catch (error) {
@@ -74,12 +74,12 @@ export async function drive<T>(
     }
   }
   const perform = async (work: Work, native: NativeGuard) => {
-    const owner = newOwner()
-    if (!work.start(owner)) return
+    const scope = newOwner()
+    if (!work.start(scope)) return
     const guard = new Guard(native)
     retained.set(work, [loop, guard])
     try {
-      await call(work, guard, owner)
+      await call(work, guard, scope)
     } catch (error) {
       end ??= { error }
       loop.leave()

@@ -41,8 +41,8 @@ impl Work {
 
     /// Core's `Work::start`.
     #[napi(catch_unwind)]
-    pub fn start(&self, owner: f64) -> bool {
-        self.0.start(owner as u64)
+    pub fn start(&self, scope: f64) -> bool {
+        self.0.start(scope as u64)
     }
 
     /// Core's `Work::complete_unlogged`. Without an error, the function has returned.
@@ -72,5 +72,5 @@ pub(crate) fn on_error(retry: bool) -> OnError {
 
 /// Core's `within`, for the numbers of JavaScript.
 pub(crate) fn within<T>(callers: Vec<f64>, body: impl FnOnce() -> T) -> T {
-    zkcoord::within(callers.into_iter().map(|owner| owner as u64), body)
+    zkcoord::within(callers.into_iter().map(|scope| scope as u64), body)
 }

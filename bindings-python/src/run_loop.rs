@@ -41,8 +41,8 @@ impl Work {
         self.core.shard().unwrap_or(0)
     }
 
-    fn start(&self, owner: u64) -> bool {
-        self.core.start(owner)
+    fn start(&self, scope: u64) -> bool {
+        self.core.start(scope)
     }
 
     fn complete(&self, outcome: &str, error: String) -> (&'static str, Option<String>) {

@@ -5,8 +5,9 @@
 //! retained nodes and grace periods under "The life of a disconnect".
 //!
 //! # The life of a block
-//! A *block* is the code under one guard, such as the body of a `with` statement. An *owner id* identifies a block, a task or a
-//! thread. Take ids from `unique_owner` and `thread_owner`, or count them below 2^63. Never reuse one.
+//! A *block* is the code under one guard, such as the body of a `with` statement. A *scope id* identifies a block or a call of a
+//! function. Tasks and threads have ids too, which can make them the *owner* of a lock.
+//! Take ids from `unique_owner` and `thread_owner`, or count them below 2^63. Never reuse one.
 //!
 //! 1. **Acquire.** Pass the id of the calling task or thread to `owned_by` for a reentrant mutex, and to `asked_by` for other locks.
 //!    Give a read/write lock an owner only where the program asks for one, as by a block of that lock.

@@ -22,7 +22,7 @@ use futures_util::future::join_all;
 
 use super::close::{WeakClient, close_all, drain, grace};
 use crate::error::ErrorCode;
-use crate::locks::{current_owners, thread_owner};
+use crate::locks::{current_scopes, thread_owner};
 use crate::op::Op;
 use crate::runtime::{Runtime, callback};
 use crate::util::time::Instant;
@@ -117,11 +117,11 @@ pub fn close_at_exit(clients: Option<Vec<WeakClient>>) {
 }
 
 /// Returns an operation that gives the running functions of all clients their grace period, or `None` if none is running.
-/// Functions that belong to `owners` (owner or thread ids) are not waited for. This is for exit handlers that must handle
+/// Functions that belong to `scopes` (scope or thread ids) are not waited for. This is for exit handlers that must handle
 /// signals or run greenlets while they wait.
-pub fn drain_at_exit(owners: &[u64]) -> Option<Op<()>> {
+pub fn drain_at_exit(scopes: &[u64]) -> Option<Op<()>> {
     let is_blocked =
-        |it: &Function| owners.iter().any(|&owner| it.owner == owner || it.thread == Some(owner));
+        |it: &Function| scopes.iter().any(|&scope| it.scope == scope || it.thread == Some(scope));
     let (draining, _) = start_drain(&CLIENTS.load_full()?, is_blocked)?;
     Some(draining)
 }
@@ -152,7 +152,7 @@ fn take_open_clients() -> Vec<WeakClient> {
 pub fn hold_back_at_exit(code: ErrorCode) {
     let Some(exit) = EXIT.load_full().filter(|exit| exit.thread != thread_owner()) else { return };
     let is_awaited = |running: &Arc<Running>| match code {
-        ErrorCode::Closed => running.includes(&current_owners()),
+        ErrorCode::Closed => running.includes(&current_scopes()),
         _ => !running.is_idle(),
     };
     if !exit.running.iter().any(is_awaited)

@@ -6,7 +6,7 @@
 //! | `owned_attempt.rs` | acquiring a lock for an owner that may already hold it |
 //! | `handoff/` | handing a mutex over within the process |
 //! | `owner/` | the holds of each owner, and what it may acquire beside them |
-//! | `scope.rs` | owner ids, and which of them the calling code runs under |
+//! | `scope.rs` | ids for owners and scopes, and the scopes that the calling code runs in |
 //! | `queue/` | the queue in a lock's directory |
 //! | `acquire.rs` | the part of acquiring that all locks share: the deadline, a single try or a wait, the cleanup |
 //! | `wait_reason.rs` | the cause of a timeout |
@@ -41,6 +41,6 @@ pub use queue::inspect::{Contender, Queue};
 pub use queue::node_name::{Library, Scheme};
 pub use reentrant_mutex::ReentrantMutex;
 pub use rw_lock::RwLock;
-pub(crate) use scope::current_owners;
+pub(crate) use scope::current_scopes;
 pub use scope::{thread_owner, unique_owner, within};
 pub use semaphore::Semaphore;

@@ -1,13 +1,14 @@
-//! Allocates owner ids, and tracks which user functions, such as the one passed to `run`, the current thread is executing.
+//! Allocates ids, and tracks the *scopes* that the current thread is in. A scope is one call of a user's function, such as the one passed
+//! to `run`, or one block.
 //!
-//! This has two uses. If such a function closes the client, the close does not wait for that function. And when a call sees that
-//! a lock is lost, only the enclosing functions count as having seen the loss.
+//! If such a function closes the client, the close does not wait for that function. Scopes and owners take their ids from the same
+//! numbers, so a thread's id can stand for a function that has the thread to itself.
 
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 thread_local! {
-    /// The owner ids of the user functions that this thread is currently executing, outermost first.
+    /// The scope ids of the user functions that this thread is currently executing, outermost first.
     static ENTERED: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -43,36 +44,35 @@ pub fn unique_owner() -> u64 {
     NEXT.fetch_add(1, Ordering::Relaxed)
 }
 
-/// Returns the owner ids of the user functions that enclose this call, followed by the current thread's own id.
-pub(crate) fn current_owners() -> Vec<u64> {
+/// Returns the scope ids of the user functions that enclose this call, followed by the current thread's own id.
+pub(crate) fn current_scopes() -> Vec<u64> {
     // Use `try_with`, because an exit handler may run after the thread-local storage is destroyed.
-    let mut owners = ENTERED.try_with(|owners| owners.borrow().clone()).unwrap_or_default();
-    owners.push(thread_owner());
-    owners
+    let mut scopes = ENTERED.try_with(|scopes| scopes.borrow().clone()).unwrap_or_default();
+    scopes.push(thread_owner());
+    scopes
 }
 
-/// Runs `body` as a part of the functions that were [started](crate::Work::start) with these owners. A close, a run loop or a job that
-/// `body` creates does not wait for those functions, and a loss that it sees counts as seen by these owners. There is no need for this
-/// under `run`, or if the owner is the calling thread.
+/// Runs `body` as a part of the functions that were [started](crate::Work::start) with these `scopes`. A close, a run loop or a job that
+/// `body` creates does not wait for those functions. There is no need for this under `run`, or if the scope is the calling thread.
 ///
 /// # Examples
 /// ```no_run
-/// # async fn example(client: zkcoord::Client, owner: u64) -> zkcoord::Result<()> {
-/// zkcoord::within([owner], || client.close()).await
+/// # async fn example(client: zkcoord::Client, scope: u64) -> zkcoord::Result<()> {
+/// zkcoord::within([scope], || client.close()).await
 /// # }
 /// ```
-pub fn within<T>(owners: impl IntoIterator<Item = u64>, body: impl FnOnce() -> T) -> T {
+pub fn within<T>(scopes: impl IntoIterator<Item = u64>, body: impl FnOnce() -> T) -> T {
     struct Exit(usize);
     impl Drop for Exit {
         fn drop(&mut self) {
             ENTERED.with(|entered| entered.borrow_mut().truncate(self.0));
         }
     }
-    // As in `current_owners`, the thread-local storage may be gone.
+    // As in `current_scopes`, the thread-local storage may be gone.
     let _exit = ENTERED.try_with(|entered| {
         let mut entered = entered.borrow_mut();
         let exit = Exit(entered.len());
-        entered.extend(owners);
+        entered.extend(scopes);
         exit
     });
     body()

@@ -186,18 +186,18 @@ impl Work {
         self.shard
     }
 
-    /// Announces that the function is about to run on this thread, so that closing the client waits for it. `owner` identifies the
+    /// Announces that the function is about to run on this thread, so that closing the client waits for it. `scope` identifies the
     /// function to [`within`](crate::within); pass [`thread_owner`](crate::thread_owner) if it has the thread
     /// to itself.
     ///
     /// Returns `false` if the function must not be called, because the lock is lost or the loop is ending. The work is then complete.
     #[must_use]
-    pub fn start(&self, owner: u64) -> bool {
+    pub fn start(&self, scope: u64) -> bool {
         let Ok(slot) = self.call.get() else { return false };
         let Some(mut call) = slot.lock().take() else { return false };
         // Subscribe before the check, so that a loop that is ending either waits for this function or refuses it.
         let active = call.control.active.subscribe();
-        match Function::new(Kind::Work, &call.hold, owner, true).register(&call.context) {
+        match Function::new(Kind::Work, &call.hold, scope, true).register(&call.context) {
             Ok(registration)
                 if !call.should_stop() && call.context.shared::<Running>().check_open().is_ok() =>
             {

@@ -20,7 +20,7 @@ use crate::session::Loss;
 
 /// A running user function. The function has its own guard on the lock, so the lock stays held if it drops that guard.
 pub(crate) struct RunningFunction<F> {
-    owner: u64,
+    scope: u64,
     // Declared before `lent`, so that it is dropped first. A guard that the future still owns is then already released when
     // `lent` checks it.
     future: Pin<Box<F>>,
@@ -62,14 +62,14 @@ impl<F: Future> RunningFunction<F> {
     /// Calls `function`, unless the lock is lost.
     pub(crate) fn new(
         guard: &Guard,
-        owner: u64,
+        scope: u64,
         function: impl FnOnce(Guard) -> F,
     ) -> Option<RunningFunction<F>> {
         let guard = guard.share()?;
         let (context, hold) = (guard.context().ok()?.clone(), guard.hold().ok()?.clone());
         hold.attach(Box::new(CancelAtLapse(hold.held_node().clone())));
         let lent = LentGuard { context, hold, has_returned: false };
-        Some(RunningFunction { owner, future: Box::pin(within([owner], || function(guard))), lent })
+        Some(RunningFunction { scope, future: Box::pin(within([scope], || function(guard))), lent })
     }
 
     /// Awaits the function's result. If the lock is lost after the function has dropped its guard, the function cannot notice the
@@ -84,7 +84,7 @@ impl<F: Future> RunningFunction<F> {
     }
 
     async fn output(&mut self) -> Option<F::Output> {
-        let RunningFunction { owner, future, lent: LentGuard { hold, .. } } = self;
+        let RunningFunction { scope, future, lent: LentGuard { hold, .. } } = self;
         let node = hold.held_node();
         // Don't start polling the function if the lock has been lost since its future was created.
         node.lose_if_uncertain();
@@ -97,7 +97,7 @@ impl<F: Future> RunningFunction<F> {
         };
         tokio::select! {
             biased;
-            output = poll_fn(|cx| within([*owner], || future.as_mut().poll(cx))) => Some(output),
+            output = poll_fn(|cx| within([*scope], || future.as_mut().poll(cx))) => Some(output),
             true = is_lost_without_guard => None,
         }
     }
@@ -156,9 +156,9 @@ where
                     _ => return end.transpose(),
                 };
                 next = run_loop.next();
-                let (shard, owner) = (work.shard().unwrap_or(0), unique_owner());
-                if work.start(owner)
-                    && let Some(called) = RunningFunction::new(&guard, owner, |guard| function(shard, guard))
+                let (shard, scope) = (work.shard().unwrap_or(0), unique_owner());
+                if work.start(scope)
+                    && let Some(called) = RunningFunction::new(&guard, scope, |guard| function(shard, guard))
                 {
                     running.push(async move {
                         let finishing = pin!(called.finish());
