@@ -16,7 +16,9 @@ class RwLock(RwLockSides[Mutex]):
     raises :class:`~zkcoord.WouldDeadlock`, because two such threads would wait for each other.
 
     Any other call waits like that of another program, because an earlier guard may have gone to a worker. Only a reader
-    joins a read lock that its own thread has acquired.
+    joins a read lock that its own thread has acquired: inside its block, or until the first of those guards is
+    released. After that it waits behind a writer, so that overlapping reads cannot starve one. If the thread still has
+    a read guard after a session timeout, the reader joins it with a warning, and waits twice as long the next time.
 
     On the same path it works with Curator's ``InterProcessReadWriteLock`` or, with ``scheme="kazoo"``, with kazoo's
     ``ReadLock`` and ``WriteLock``.

@@ -39,6 +39,8 @@ pub(crate) enum Tie {
     AskerOwns,
     /// The calling thread or task has only asked for the hold, and may have passed its guard to a worker.
     Asked,
+    /// The same, for a read that has joined an earlier one instead of queueing.
+    Joined,
 }
 
 /// How sure the client is of an earlier hold.
@@ -81,6 +83,9 @@ pub(super) enum Answer {
     RefuseLost(&'static str),
     /// The earlier node is given up, and the call decides again. The old guard of a loop is often still in its variable.
     Yield,
+    /// It queues, so that overlapping reads cannot starve a writer. If that takes long, it joins after all, because the writer may be
+    /// waiting for the caller itself.
+    QueueOrJoin,
     /// It queues, and warns if that takes long, because it may be waiting for itself.
     QueueAndWarn,
     Queue,
@@ -99,6 +104,11 @@ pub(super) fn answer(want: Want, earlier: Earlier) -> Answer {
     };
     match (role, tie) {
         // Readers do not exclude each other.
+        (Role::Read, Tie::Joined)
+            if want.role == Role::Read && (is_held || status == Status::Unconfirmed) =>
+        {
+            Answer::QueueOrJoin
+        }
         (Role::Read, _) if want.role == Role::Read => match is_held {
             true => Answer::Join,
             false => Answer::Queue,
@@ -108,7 +118,7 @@ pub(super) fn answer(want: Want, earlier: Earlier) -> Answer {
             Answer::RefuseLost(LOST_IN_BLOCK)
         }
         (Role::Mutex, Tie::Asked) => Answer::Queue,
-        (_, Tie::Asked) if want.role.is_side() && !is_left_over => Answer::QueueAndWarn,
+        (_, Tie::Asked | Tie::Joined) if want.role.is_side() && !is_left_over => Answer::QueueAndWarn,
         (Role::Mutex, Tie::Owner) if status == Status::Interrupted && is_bare && waits_for_mutex => {
             Answer::Yield
         }
@@ -181,6 +191,9 @@ mod tests {
         // Readers.
         (&[Read], &[Read], TIES, HELD_NOW, CODES, Join),
         (&[Read], &[Read], TIES, NOT_HELD, CODES, Queue),
+        (&[Read], &[Read], &[Joined], &[Held, Interrupted, Unconfirmed], CODES, QueueOrJoin),
+        (&[Read], &[Read], &[Joined], &[Retained, Lost], CODES, Queue),
+        (&[Write], &[Read], &[Joined], HELD_NOW, CODES, QueueAndWarn),
         // A thread or task that has only asked.
         (ROLES, &[Mutex], &[Asked], &[Held, Interrupted, Unconfirmed, Lost], CODES, Queue),
         (ROLES, &[Mutex], &[Asked], &[Retained], BARE, Yield),
