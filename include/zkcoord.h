@@ -725,6 +725,9 @@ zkcoord_status zkcoord_client_request_revoke_async(const zkcoord_client *client,
  * If the calling thread has announced one, the call returns with the locks still held, and the close continues when that
  * function or the grace period ends. A task that zkcoord_set_thread_owner() names counts as a thread of its own.
  *
+ * It also waits for the guards that other live threads have acquired, for the grace period at most. Then it frees their
+ * locks with a warning. The caller's own guards are lost at once.
+ *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
  */
 ZKCOORD_API
@@ -1990,8 +1993,8 @@ ZKCOORD_API void zkcoord_reentrant_mutex_free(zkcoord_reentrant_mutex *mutex);
  * writer wait for it, unless they join a read lock of their own thread or owner.
  *
  * By default it has no owner: a writer waits for all other guards, even those of its own thread, and a blocking reader
- * joins a read lock that its thread has acquired. zkcoord_mutex_options_set_owner() and zkcoord_set_thread_owner() name an
- * owner. Then, with the same client,
+ * joins a read lock that its thread has acquired, until the first of those guards is released.
+ * zkcoord_mutex_options_set_owner() and zkcoord_set_thread_owner() name an owner. Then, with the same client,
  * - the owner can acquire a side that it already holds again: at once, without any request, and with the same token.
  *   The side is released when its last guard is released;
  * - the owner of the write side can acquire the read side too, and may then release the write side: no other writer

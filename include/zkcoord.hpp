@@ -450,7 +450,8 @@ public:
      * be called again. Throws Status::timeout if the server does not confirm it in time; the client is closed nevertheless.
      *
      * First it ends every run() and waits for the functions on other threads, for the grace period at most. A function that needs
-     * longer keeps its lock until it ends.
+     * longer keeps its lock until it ends. It waits as long for a Guard that another live thread has acquired, and then frees that
+     * lock with a warning.
      */
     void close(Timeout timeout = {}) {
         call(zkcoord_client_close, timeout);

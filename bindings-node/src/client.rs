@@ -1,5 +1,7 @@
 //! The core's `Client`, method by method.
 
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use napi::bindgen_prelude::{BigInt, Env, i64n};
 use napi_derive::napi;
 use zkcoord::{Depth, OnUnreachable};
@@ -294,9 +296,20 @@ impl Client {
         Outcome(checked(shards, zkcoord::Shards::path).map(Shards))
     }
 
-    /// Core's `Client::close`.
+    /// Core's `Client::close_as`.
     #[napi(catch_unwind, ts_return_type = "Pending<void>")]
     pub fn close(&self, callers: Vec<f64>, timeout: Option<f64>) -> Pending {
-        Pending::new(within(callers, || self.0.close()), timeout, |()| ())
+        let mut closer = within(callers, zkcoord::Closer::current);
+        closer.follows_signal = HAS_STOP_SIGNAL.load(Ordering::Relaxed);
+        Pending::new(self.0.close_as(closer), timeout, |()| ())
     }
+}
+
+/// Shared by all threads, because only the main thread gets signals.
+static HAS_STOP_SIGNAL: AtomicBool = AtomicBool::new(false);
+
+/// Records that the process has had SIGTERM or SIGINT, for every later close.
+#[napi]
+pub fn note_stop_signal() {
+    HAS_STOP_SIGNAL.store(true, Ordering::Relaxed);
 }

@@ -181,8 +181,8 @@ impl OnceRun {
 
     /// Core's `OnceRun::start`, for a job that gets its guard.
     #[napi(catch_unwind, ts_return_type = "Outcome<void>")]
-    pub fn start(&self, owner: f64) -> Outcome<()> {
-        Outcome(self.0.start(owner as u64, true))
+    pub fn start(&self, scope: f64) -> Outcome<()> {
+        Outcome(self.0.start(scope as u64, true))
     }
 
     /// Core's `OnceRun::succeed`.

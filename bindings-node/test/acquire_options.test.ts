@@ -48,7 +48,7 @@ for (const [name, make] of Object.entries(locks)) {
 
   scenario(`a function that holds a ${name} for longer than maxHold loses it`, async ({ client }) => {
     const lock = make(await client())
-    const reason = await lock.run((guard) => aborted(guard.signal), { maxHold: 50 })
+    const reason = await lock.run((guard) => aborted(guard.signal).then((why) => guard.isHeld || why), { maxHold: 50 })
     assert(reason instanceof LockLostError && reason.message.endsWith('longer than maxHold'), String(reason))
   })
 }

@@ -172,7 +172,7 @@ scenario('a request bounds its hold and its queue, and tells the position', asyn
   await eventually(async () => (await one.query()).held.length === 1, 'the lock is held')
   const positions: number[] = []
   const options = { maxHold: 50, onQueued: (position: number) => positions.push(position) }
-  const waiting = other.request('a', options, (lock) => aborted(lock.signal))
+  const waiting = other.request('a', options, (lock) => aborted(lock.signal)).catch((error) => error)
   await eventually(() => positions.length > 0, 'the waiter learns its position')
   await assert.rejects(
     one.request('a', { maxWaiters: 0 }, () => assert.fail('called')),
@@ -182,8 +182,8 @@ scenario('a request bounds its hold and its queue, and tells the position', asyn
   await holding
   assert((await waiting) instanceof LockLostError)
   assert.deepEqual(positions, [1])
-  const lost = await other.request('b', { ifAvailable: true, maxHold: 50 }, (lock) => aborted(lock!.signal))
-  assert(lost instanceof LockLostError)
+  const lost = other.request('b', { ifAvailable: true, maxHold: 50 }, (lock) => aborted(lock!.signal))
+  await assert.rejects(lost, LockLostError)
 })
 
 scenario('unsupported options and names are refused', async ({ client, children }) => {
@@ -323,7 +323,7 @@ scenario('the signal of a lock aborts when the lock is lost', async ({ client, o
     const [node] = await children('/locks/a')
     await observer.delete(`${chroot}/locks/a/${node}`)
     assert((await aborted(lock.signal)) instanceof LockLostError)
-    return 'notified'
+    return lock.signal.aborted && 'notified'
   })
   assert.equal(outcome, 'notified')
   await assert.rejects(

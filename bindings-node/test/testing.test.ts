@@ -20,7 +20,7 @@ test('the client knows when expire returns, and its signal aborts afterwards', a
   const guard = await client.mutex('/lock').acquire()
   const session = client.sessionId
   server.expire(session)
-  assert(guard.isLost)
+  assert(!guard.isHeld)
   assert(![0n, session].includes(client.sessionId))
   await once(guard.signal, 'abort', { signal: AbortSignal.timeout(TIMEOUT) })
 })

@@ -1,8 +1,9 @@
 // A release reports a certain loss that nothing else has reported.
 
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 
-import { type AcquireOptions, type Client, LockLostError } from 'zkcoord'
+import { type AcquireOptions, type Client, type Guard, LockLostError } from 'zkcoord'
 
 import { endsWith, run } from './process.js'
 import { aborted, eventually, proxied, SHORT_SESSION, scenario, TIMEOUT } from './support.js'
@@ -53,12 +54,40 @@ proxied('run rejects if its session has expired', async ({ client, children, pro
   await assert.rejects(running, LockLostError)
 })
 
-scenario('a function that was told of its loss ends as it chooses', async ({ client }) => {
+scenario('a function that has seen its loss ends as it chooses', async ({ client }) => {
   const own = await client()
-  for (const [, run] of blocks(own)) {
-    assert.equal(await run(({ signal }) => aborted(signal).then(() => 'told'), { maxHold: 50 }), 'told')
+  for (const [path, run] of blocks(own)) {
+    const poll: Work = ({ signal }) => eventually(() => signal.aborted, 'the signal aborts').then(() => 'seen')
+    assert.equal(await run(poll, { maxHold: 50 }), 'seen', path)
   }
-  await own.mutex('/lock').run((guard) => eventually(() => !guard.isHeld, 'the lock is lost'), { maxHold: 50 })
+  const looks = [(guard: Guard) => assert(!guard.isHeld), (guard: Guard) => assert.throws(guard.check)]
+  for (const look of looks) {
+    await own.mutex('/lock').run((guard) => aborted(guard.signal).then(() => look(guard)), { maxHold: 50 })
+  }
+})
+
+scenario('run rejects if only the signal has reported the loss', async ({ client, children }) => {
+  for (const [path, run] of blocks(await client()).filter(([path]) => path !== '/using')) {
+    const isGone = () => eventually(async () => (await children(path)).length === 0, 'the node is gone')
+    const works: Work[] = [
+      ({ signal }) => sleep(1, undefined, { signal }).then(isGone),
+      ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve)),
+      (guard) => isGone().then(() => guard.signal),
+    ]
+    for (const work of works) await assert.rejects(run(work, { maxHold: 500 }), LockLostError, path)
+  }
+})
+
+proxied('run rejects if its signal has reported only a lapse, and the session has expired', async (context) => {
+  const own = await context.client(SHORT_SESSION)
+  const running = own.mutex('/lock').run(async ({ signal }) => {
+    await sleep(1, undefined, { signal })
+    await context.proxy.refuse()
+    await eventually(async () => (await context.children('/lock')).length === 0, 'the server ends the session')
+    await context.proxy.refuse(false)
+    await own.counter('/n').get({ timeout: TIMEOUT })
+  })
+  await assert.rejects(running, LockLostError)
 })
 
 scenario("a loss does not hide the function's error", async ({ client, children }) => {
@@ -86,7 +115,7 @@ scenario('a signal aborts by the release if a blocked loop has kept it from that
   const signal = await (await client()).mutex('/lock').run((guard) => {
     const { signal } = guard
     guard.maxHold(1)
-    for (const end = Date.now() + TIMEOUT; !guard.isLost; ) assert(Date.now() < end)
+    for (const end = Date.now() + TIMEOUT; guard.isHeld; ) assert(Date.now() < end)
     return signal
   })
   assert(signal.reason instanceof LockLostError)

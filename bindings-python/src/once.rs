@@ -107,8 +107,8 @@ impl OnceRun {
         Guard::of_run(self.core.clone())
     }
 
-    fn start(&self, py: Python<'_>, owner: u64, can_stop: bool) -> PyResult<()> {
-        self.core.start(owner, can_stop).or_raise(py)
+    fn start(&self, py: Python<'_>, scope: u64, can_stop: bool) -> PyResult<()> {
+        self.core.start(scope, can_stop).or_raise(py)
     }
 
     /// Reports that the run has succeeded, and releases the guard.

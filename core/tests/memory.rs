@@ -23,7 +23,7 @@ const LOCKS: usize = 1000;
 /// The bytes that a waiter and a held lock may take: at least a quarter more than they do. About 0.6 KiB of a held lock is
 /// zookeeper-client's, for a watch.
 const MAX_PER_WAITER: isize = 2800;
-const MAX_PER_LOCK: isize = 2800;
+const MAX_PER_LOCK: isize = 3000;
 
 /// Held by the test that runs, because the other would allocate too.
 static ALONE: Mutex<()> = Mutex::new(());

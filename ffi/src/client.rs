@@ -2,6 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 
+use zkcoord_core::shutdown_as;
 use zkcoord_core::{Client, Error, ErrorCode, State, TimeUnit};
 
 use crate::boundary::run;
@@ -10,7 +11,7 @@ use crate::error::zkcoord_error;
 use crate::exported::exported;
 use crate::into_c::{IntoC, Zeroable};
 use crate::op::{wait, zkcoord_bool_fn, zkcoord_destroy_fn, zkcoord_done_fn};
-use crate::owner::as_closer;
+use crate::owner::closer;
 use crate::pointer::{free, given, given_mut, handle};
 use crate::status::zkcoord_status;
 use crate::subscription::{subscribe, zkcoord_subscription};
@@ -145,11 +146,14 @@ exported! {
     /// If the calling thread has announced one, the call returns with the locks still held, and the close continues when that
     /// function or the grace period ends. A task that zkcoord_set_thread_owner() names counts as a thread of its own.
     ///
+    /// It also waits for the guards that other live threads have acquired, for the grace period at most. Then it frees their
+    /// locks with a warning. The caller's own guards are lost at once.
+    ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
     fn zkcoord_client_close(client: *mut zkcoord_client, timeout_ms: i64) {
         // SAFETY: borrowed for the call.
         let client = unsafe { given_mut("client", client) }?;
-        timed(as_closer(|| client.0.close()), timeout_ms)
+        timed(client.0.close_as(closer()), timeout_ms)
     }
     async fn zkcoord_client_close_async(done: zkcoord_done_fn);
 }
@@ -172,7 +176,7 @@ pub extern "C" fn zkcoord_client_free(client: Option<Box<zkcoord_client>>) {
 /// Returns ZKCOORD_STATUS_TIMEOUT if a server does not confirm it in time, and ZKCOORD_STATUS_WOULD_DEADLOCK in a callback.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_shutdown(timeout_ms: i64) -> zkcoord_status {
-    run(std::ptr::null_mut(), || wait(timed(as_closer(zkcoord_core::shutdown), timeout_ms)))
+    run(std::ptr::null_mut(), || wait(timed(shutdown_as(closer()), timeout_ms)))
 }
 
 fn state_into_c(state: State) -> Result<zkcoord_state, Error> {

@@ -6,6 +6,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::{Arc, OnceLock, Weak};
 
+use zkcoord_core::Closer;
 use zkcoord_core::{Error, thread_owner, unique_owner, within};
 
 use crate::number::number;
@@ -78,15 +79,17 @@ pub(crate) fn as_current_task<T>(body: impl FnOnce() -> T) -> T {
     }
 }
 
-/// Starts a close. A caller without a name is the scheduler itself, so it does not wait for the tasks of its own thread, which
-/// cannot run meanwhile.
-pub(crate) fn as_closer<T>(close: impl FnOnce() -> T) -> T {
+/// Describes the caller of a close. A caller without a name is the scheduler itself, so it does not wait for the tasks of its own
+/// thread, which cannot run meanwhile.
+pub(crate) fn closer() -> Closer {
     if current_task().is_some() {
-        return close();
+        return Closer::current();
     }
     // Use `try_with`, because an exit handler may run after the thread-local storage is destroyed.
     let starters = STARTERS.try_with(|starters| starters.borrow().clone()).unwrap_or_default();
-    within(starters.iter().filter_map(Weak::upgrade).map(|task| *task), close)
+    let mut closer = within(starters.iter().filter_map(Weak::upgrade).map(|task| *task), Closer::current);
+    closer.blocks_thread = true;
+    closer
 }
 
 /// The named task that has started the function of a piece of work or a turn.

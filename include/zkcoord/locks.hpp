@@ -229,7 +229,7 @@ private:
  * std::shared_timed_mutex is.
  *
  * A Guard may go to another thread, so acquire() of the write side waits for all other guards, even those of its own thread.
- * That of the read side joins a read lock that its thread has acquired.
+ * That of the read side joins a read lock that its thread has acquired, until the first of those guards is released.
  *
  * With lock() and lock_shared(), the thread is the owner. While it holds the write side, it may also lock the read side and then
  * unlock the write side: no other client writes in between. While it holds only the read side, lock() throws

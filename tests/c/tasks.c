@@ -78,6 +78,43 @@ static void a_close_waits_for_another_task_of_its_thread(void) {
     zkcoord_op_free(closing);
 }
 
+static zkcoord_guard *acquire_as_worker(zkcoord_client *client, const char *path) {
+    zkcoord_mutex *mutex;
+    zkcoord_set_thread_owner(WORKER);
+    OK(zkcoord_mutex_new(client, path, &mutex, &err));
+    zkcoord_guard *guard = acquire(mutex);
+    zkcoord_mutex_free(mutex);
+    return guard;
+}
+
+static void a_close_waits_for_the_guard_of_another_task(void) {
+    zkcoord_client *client = patient_client();
+    zkcoord_guard *guard = acquire_as_worker(client, "/guarded");
+    zkcoord_op *closing;
+    zkcoord_set_thread_owner(OTHER);
+    OK(zkcoord_client_close_async(client, -1, closed, NULL, NULL, &closing, &err));
+    EXPECT(TIMEOUT, zkcoord_op_wait(closing, 300, &err));
+    zkcoord_guard_free(guard);
+    OK(zkcoord_op_wait(closing, TIMEOUT_MS, &err));
+    zkcoord_op_free(closing);
+    zkcoord_client_free(client);
+}
+
+static void the_guard_of_a_task_outlasts_a_close_by_its_scheduler(void) {
+    zkcoord_client *client = patient_client(), *rival = new_client();
+    zkcoord_guard *guard = acquire_as_worker(client, "/kept"), *next;
+    zkcoord_mutex *mutex;
+    zkcoord_set_thread_owner(0);
+    OK(zkcoord_client_close(client, -1, &err));
+    OK(zkcoord_mutex_new(rival, "/kept", &mutex, &err));
+    EXPECT(TIMEOUT, zkcoord_mutex_acquire(mutex, 300, &next, &err));
+    zkcoord_guard_free(guard);
+    zkcoord_guard_free(acquire(mutex));
+    zkcoord_mutex_free(mutex);
+    zkcoord_client_free(rival);
+    zkcoord_client_free(client);
+}
+
 static void *close_as_worker(void *client) {
     zkcoord_set_thread_owner(WORKER);
     OK(zkcoord_client_close(client, TIMEOUT_MS, &err));
@@ -163,6 +200,8 @@ int main(void) {
     start_own_server(server);
     RUN(a_lock_without_an_owner_is_shared_only_by_readers);
     RUN(a_close_waits_for_another_task_of_its_thread);
+    RUN(a_close_waits_for_the_guard_of_another_task);
+    RUN(the_guard_of_a_task_outlasts_a_close_by_its_scheduler);
     RUN(a_task_that_has_moved_does_not_wait_for_itself);
     RUN(the_scheduler_does_not_wait_for_its_own_tasks);
     RUN(an_outage_frees_no_lock_under_running_work);

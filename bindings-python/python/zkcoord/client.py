@@ -8,6 +8,7 @@ from datetime import timedelta
 from typing import Self
 
 from zkcoord._interpreter.secrets import takes_secrets
+from zkcoord._interpreter.success import is_in_signal_handler
 from zkcoord._operations.block_exit import exiting_block
 from zkcoord._operations.client import ClientOperations
 from zkcoord._operations.connect import connect_operation
@@ -20,7 +21,7 @@ from zkcoord._operations.once import OnceFactory
 from zkcoord._operations.shards import ShardsFactory
 from zkcoord._operations.value import ValueFactory
 from zkcoord._runtime import cooperative
-from zkcoord._runtime.owner import current_thread
+from zkcoord._runtime.owner import current_task, current_thread, running_loop
 from zkcoord.access import Access
 from zkcoord.counter import Counter
 from zkcoord.election import Election
@@ -308,9 +309,13 @@ class Client(
         grace period unless it runs inside one of them. The loader of a miss guard is not waited for. Afterwards, the
         ``run`` of an election or of shards raises ``ClosedError``, and ``serve`` returns.
 
-        A ``with`` block or a ``locked`` generator that calls this method loses its lock at once. A function on the main
-        thread that calls it waits for no other thread, and a job is then told to stop at once. In asyncio, a task that
-        an ``async with`` block awaits waits here for the whole grace period.
+        A ``with`` block or a ``locked`` generator that calls this method keeps its lock until it ends, and is not
+        waited for. A function on the main thread that calls it waits for no other thread, and a job is then told to
+        stop at once. In asyncio, a task that an ``async with`` block awaits waits here for the whole grace period.
+
+        A guard outside ``with`` gets the grace period if another live thread or task has acquired it. So does the guard
+        that a signal handler interrupts, after this method has returned. Then its lock is freed with a warning, and its
+        release raises :class:`~zkcoord.LockLost`. Other such guards are lost at once.
 
         At the exit of the interpreter, the same wait applies to locks that are not lost yet, and a running callback
         gets two more seconds. Ctrl-C ends that wait, but a second SIGTERM does not. ``os.execv()`` closes nothing.
@@ -328,7 +333,18 @@ class Client(
         """
         # Signal handlers run on the main thread, on top of whatever it was doing.
         is_main = threading.current_thread() is threading.main_thread()
-        self._close(timeout, current_thread(), may_interrupt=is_main).wait()
+        task = current_task()
+        # A handler of the event loop is a callback outside any task. Reading the stack is slow, and matters only for
+        # bare guards.
+        is_callback = task is None and running_loop() is not None
+        is_handler = is_main and (is_callback or (self._native.has_bare_guards() and is_in_signal_handler()))
+        self._close(
+            timeout,
+            [current_thread(), task] if task else [current_thread()],
+            may_interrupt=is_main,
+            follows_signal=is_handler,
+            blocks_thread=is_handler or cooperative.dispatcher() is None,
+        ).wait()
 
     def __enter__(self) -> Self:
         return self

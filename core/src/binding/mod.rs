@@ -19,7 +19,7 @@
 //!    blocks and functions around it, and `entered_by` is its task or thread. If that fails, release the guard and raise the error
 //!    without running the block. Otherwise the core counts the block as running until the guard is released.
 //!    Entering a started guard again only checks it, and the first exit releases it. A construct with no hook for its start, such as
-//!    JavaScript's `await using`, skips this step, and a close then does not wait for it.
+//!    JavaScript's `await using`, skips this step, and its guard stays *bare*.
 //! 3. **Run.** Keep the guard alive, and keep the id in a context that child tasks inherit. `within` lasts only for its closure, so
 //!    wrap each call that needs it. For an `Op`, wrap the call that creates it.
 //! 4. **Check.** A failed check (`check`, `is_held`, `loss`, `lease_remaining`) tells the program of the loss, and turns a lapse into
@@ -27,6 +27,7 @@
 //! 5. **Listen.** Call `on_lost` or `lost` only if the program asks, for the same reason. `relay_loss` reports a loss without these
 //!    effects. Callbacks run on the core's threads, and must not make waiting calls. If you pass the loss to an event loop, take a
 //!    `loss_handler` when the program begins to listen, and drop it once its callback has returned or the guard is released.
+//!    If a listener can outlive the code that it would stop, call `disregard_listeners` before step 6.
 //!    The core never interrupts a block. If you cancel one, wait for `until_cancellation`, let its cleanup finish while
 //!    `is_handing_over`, but no longer than `grace`, and raise the loss even if the block returns.
 //! 6. **End.** However the block ends, even by a signal, remove its id from the context and start `release`. The lock's node stays
@@ -37,7 +38,7 @@
 //!
 //! | in step 2, call | for | a close from elsewhere | a close from inside |
 //! | --- | --- | --- | --- |
-//! | `start_block` | a block, or a callback that stands for one | reports a loss, and waits for the grace period at most | by `entered_by`: releases the lock at once |
+//! | `start_block` | a block, or a callback that stands for one | reports a loss, and waits for the grace period at most | by `entered_by`: does not wait; the node stays until the block ends |
 //! | `start_function` | a decorated function, which gets no guard | the same, but reports the loss only if it `can_stop` | returns; the session ends with the function |
 //!
 //! # Loops and jobs
@@ -55,8 +56,12 @@
 //! been interrupted. Otherwise step 2 fails with `CLOSED`. If any uncaught error ends the process, as in Node, track the pending closes.
 //! Delay each `CLOSED` until they finish or the caller gives up, unless the caller is nested in running code.
 //!
+//! A bare guard gets the grace period unless its acquirer has ended, or is the closer (`locks/held/acquirer.rs`). The core knows threads,
+//! tokio's tasks and the innermost id of `within`. For tasks of your own, call `name_acquirer` on each new guard.
+//!
 //! Call `close` `within` the ids of the current task and of all enclosing code, inherited or not, or it may wait for its own caller.
-//! Use `close_interrupting` where the caller may be a signal handler. The core closes all clients at the end of the process. If your
+//! Use `close_as` to add what the core cannot see, such as that the caller is a signal handler ([`Closer`]).
+//! The core closes all clients at the end of the process. If your
 //! runtime ends earlier, call `close_at_exit` then, after [`drain_at_exit`] if it must keep running during the wait. If an uncaught
 //! error in another thread would abort the exit, pass each error's code to [`hold_back_at_exit`] before you raise it.
 //!
@@ -70,6 +75,7 @@ mod guard;
 
 #[cfg(feature = "testing")]
 pub use crate::client::expiry::before_expiry;
-pub use crate::client::{drain_at_exit, hold_back_at_exit};
+pub use crate::client::{drain_at_exit, hold_back_at_exit, shutdown_as};
 pub use crate::locks::LossHandler;
+pub use crate::locks::held::acquirer::Closer;
 pub use crate::util::stderr::rely_on_log;

@@ -20,8 +20,9 @@ use std::time::Duration;
 use arc_swap::ArcSwapOption;
 use futures_util::future::join_all;
 
-use super::close::{WeakClient, close_all, drain, grace};
+use super::close::{WeakClient, close_all, close_all_as, drain, grace};
 use crate::error::ErrorCode;
+use crate::locks::held::acquirer::Closer;
 use crate::locks::{current_scopes, thread_owner};
 use crate::op::Op;
 use crate::runtime::{Runtime, callback};
@@ -78,9 +79,18 @@ pub(super) fn register(client: WeakClient) {
 /// }
 /// ```
 pub fn shutdown() -> Op<()> {
+    shutdown_as(Closer::current())
+}
+
+/// Like [`shutdown`], for a binding that knows more about the caller.
+pub fn shutdown_as(closer: Closer) -> Op<()> {
     // Leave the clients registered. If a user's running function is the caller, its client closes in the background, and the
     // exit handler may have to finish that close.
-    close_all(CLIENTS.load().iter().flat_map(|clients| clients.iter()).filter(|it| it.is_open()).cloned())
+    let clients = CLIENTS.load();
+    close_all_as(
+        clients.iter().flat_map(|clients| clients.iter()).filter(|it| it.is_open()).cloned().collect(),
+        closer,
+    )
 }
 
 /// Closes these clients, or all clients of the process, blocking no longer than a process exit would. Meant for the exit handlers
@@ -130,7 +140,7 @@ pub fn drain_at_exit(scopes: &[u64]) -> Option<Op<()>> {
 /// the longest grace period, or `None` if nothing is running.
 fn start_drain(clients: &[WeakClient], is_blocked: impl Fn(&Function) -> bool) -> Option<(Op<()>, Duration)> {
     let mut busy: Vec<_> = clients.iter().filter_map(WeakClient::context).collect();
-    // Also skip `Kind::Bare`, a guard that was granted during an earlier close and is not tied to a block. It may belong to the
+    // Also skip `Kind::Bare`, a guard that an earlier close has registered and that is not tied to a block. It may belong to the
     // exiting thread, which will never release it.
     let is_exempt = |it: &Function| is_blocked(it) || it.has_lost_its_lock() || it.kind == Kind::Bare;
     busy.retain(|context| context.shared::<Running>().begin_drain(context, is_exempt));

@@ -52,6 +52,11 @@ pub(crate) fn current_scopes() -> Vec<u64> {
     scopes
 }
 
+/// Returns the id of the innermost user function that encloses this call.
+pub(crate) fn innermost_scope() -> Option<u64> {
+    ENTERED.try_with(|scopes| scopes.borrow().last().copied()).ok().flatten()
+}
+
 /// Runs `body` as a part of the functions that were [started](crate::Work::start) with these `scopes`. A close, a run loop or a job that
 /// `body` creates does not wait for those functions. There is no need for this under `run`, or if the scope is the calling thread.
 ///

@@ -58,6 +58,7 @@ use crate::context::{Context, SharedContext};
 use crate::error::{ErrorCode, Result};
 use crate::locks::Mutex;
 use crate::locks::acquire::TRY_TIMEOUT_DIVISOR;
+use crate::locks::held::acquirer::Acquirer;
 use crate::locks::owner::role::Role;
 use crate::metrics::labels::Run;
 use crate::metrics::{Instruments, Kind};
@@ -246,9 +247,11 @@ impl Once {
                     answer
                 }
             };
+            let acquirer = Acquirer::current();
             let asking = Op::new(&runtime, turn).observed(move |outcome, _| {
                 if let Ok(Ok(run)) = outcome {
                     run.deliver();
+                    run.guard().set_acquirer(Some(acquirer));
                     run.expect_report();
                 }
             });

@@ -180,7 +180,7 @@ impl OnceRun {
     }
 
     /// Announces that the job is about to run on this thread, so that closing the client waits for it until its guard is released.
-    /// [`Once::run`](crate::Once::run) does that by itself. `owner` is as for [`Work::start`](crate::Work::start).
+    /// [`Once::run`](crate::Once::run) does that by itself. `scope` is as for [`Work::start`](crate::Work::start).
     ///
     /// A close lets a job finish undisturbed for two thirds of the grace period. If the job `can_stop`, because it watches its guard, the
     /// guard is then lost, and a job that has noticed no longer counts. Otherwise the job has the whole period.
@@ -197,11 +197,11 @@ impl OnceRun {
     /// run.succeed().wait()
     /// # }
     /// ```
-    pub fn start(&self, owner: u64, can_stop: bool) -> Result<()> {
+    pub fn start(&self, scope: u64, can_stop: bool) -> Result<()> {
         self.unreported.get()?.dismiss();
         self.guard.check()?;
         self.report.get()?.lock().as_ref().ok_or_else(already_ended_error)?;
-        self.guard.start(Kind::Work, owner, can_stop).inspect_err(|_| drop(self.withdraw()))
+        self.guard.start(Kind::Work, scope, can_stop).inspect_err(|_| drop(self.withdraw()))
     }
 
     /// Returns the guard of the job's mutex, with the fencing token. The job must stop when it is lost.

@@ -202,6 +202,7 @@ impl Work {
                 if !call.should_stop() && call.context.shared::<Running>().check_open().is_ok() =>
             {
                 call.turn.iter().for_each(|turn| turn.accept());
+                call.hold.replace_acquirer(None);
                 call.hold.attach(Box::new(call.hold.held_node().open_block(&[])));
                 call.started = Some((registration, active));
                 *slot.lock() = Some(call);

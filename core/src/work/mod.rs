@@ -15,7 +15,8 @@
 //! When in doubt, closing the client waits: a needless wait costs one grace period, whereas returning early loses work.
 //!
 //! 1. While the session is healthy, a lock outlives the code that runs under it, for up to the grace period. If a function calls
-//!    `close`, the call returns, and the session ends when the function does. The caller's own block is released at once.
+//!    `close`, the call returns, and the session ends when the function does. If a block calls it, the close does not wait, and
+//!    the block keeps its lock. `bare_guards.rs` has the rule for guards without a block.
 //! 2. Running code is told to stop at once, by the loss of its guard. Only a planned stop lets its cleanup finish. Jobs are told
 //!    later, and so is code under a plain lock that a job or a loop's function may depend on (`running.rs`).
 //! 3. A loop holds or claims only what it can run now. A candidate does not campaign during its error handler, and another worker
@@ -27,6 +28,7 @@
 //! 6. The caller's timeout wins, and no call waits for something that can no longer matter.
 //! 7. A job is recorded only while it holds its lock, and only if no loss may have made it stop early (`locks/held/lapse.rs`).
 
+pub(crate) mod bare_guards;
 mod call;
 pub(crate) mod future;
 mod locked;

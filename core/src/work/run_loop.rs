@@ -14,6 +14,7 @@ use super::verdict::{Backoff, OnError, Recipe};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::Guard;
+use crate::locks::held::acquirer::Acquirer;
 use crate::locks::held::hold::{Attachment, Hold};
 use crate::op::Op;
 use crate::runtime::{ProcessBound, Runtime, guarded};
@@ -73,7 +74,7 @@ impl RunLoop {
 
     pub(crate) fn next_as<T: Send + 'static>(&self, convert: fn((Work, Guard)) -> T) -> Op<Option<T>> {
         Op::attempt(|| {
-            let state = self.state.get()?.clone();
+            let (state, acquirer) = (self.state.get()?.clone(), Acquirer::current());
             Ok(Op::new(&self.runtime, move |deadline| async move {
                 let next = deadline.with_timeout_if_once(Duration::ZERO).run(state.next()).await;
                 let message = match state.control.recipe {
@@ -81,7 +82,8 @@ impl RunLoop {
                     Recipe::Shards => "timed out waiting for another shard",
                     Recipe::Job => "timed out waiting for the next run",
                 };
-                Ok(next.ok_or_else(|| Error::new(ErrorCode::Timeout, message))??.map(convert))
+                let next = next.ok_or_else(|| Error::new(ErrorCode::Timeout, message))??;
+                Ok(next.inspect(|(_, guard)| guard.set_acquirer(Some(acquirer))).map(convert))
             }))
         })
     }
@@ -93,7 +95,7 @@ impl RunLoop {
 
     /// Returns the next piece of work if one is ready. Does not wait.
     pub fn try_next(&self) -> Option<(Work, Guard)> {
-        self.state.get().ok()?.try_next()
+        self.state.get().ok()?.try_next().inspect(|(_, guard)| guard.set_acquirer(Some(Acquirer::current())))
     }
 
     /// Ends the loop, in the background: no further work starts, and the guards are lost with

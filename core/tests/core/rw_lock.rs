@@ -278,6 +278,46 @@ fn a_thread_that_has_only_asked_joins_its_read_lock_and_nothing_else() {
 }
 
 #[test]
+fn overlapping_reads_of_one_thread_let_a_writer_in() {
+    let sandbox = Sandbox::new();
+    let read = sandbox.client().rw_lock("/lock").read().clone().asked_by(1);
+    let (first, second) = (read.acquire().wait().unwrap(), read.acquire().wait().unwrap());
+    let mut writer = sandbox.client().rw_lock("/lock").write().acquire();
+    assert!(is_waiting(&mut writer));
+    sandbox.await_children("/lock", 2);
+    drop(first);
+    let error = read.acquire().timeout(Duration::ZERO).wait().unwrap_err().to_string();
+    assert!(error.contains("the calling thread or task has acquired it itself"), "{error}");
+    let mut third = read.acquire();
+    assert!(is_waiting(&mut third));
+    drop(second);
+    let writing = writer.wait_for(TIMEOUT).unwrap().unwrap();
+    assert!(is_waiting(&mut third));
+    drop(writing);
+    assert!(third.wait_for(TIMEOUT).unwrap().unwrap().is_held());
+}
+
+#[test]
+fn a_read_that_waits_for_its_own_thread_joins_after_a_session_timeout() {
+    let (sandbox, session_timeout) = (Sandbox::new(), Duration::from_secs(4));
+    let builder = zkcoord::Client::builder(format!("{}{}", shared().hosts(), sandbox.root));
+    let client = builder.session_timeout(session_timeout).connect().wait().unwrap();
+    let read = client.rw_lock("/lock").read().clone().asked_by(1);
+    let (first, second) = (read.acquire().wait().unwrap(), read.acquire().wait().unwrap());
+    let mut writer = sandbox.client().rw_lock("/lock").write().acquire();
+    assert!(is_waiting(&mut writer));
+    sandbox.await_children("/lock", 2);
+    drop(first);
+    let began = std::time::Instant::now();
+    assert_eq!(read.acquire().timeout(TIMEOUT).wait().unwrap().node(), second.node());
+    assert!(began.elapsed() >= session_timeout);
+    assert!(read.try_acquire().wait().unwrap().is_some(), "later reads do not wait again");
+    sandbox.await_children("/lock", 2);
+    drop(second);
+    assert!(writer.wait_for(TIMEOUT).unwrap().unwrap().is_held());
+}
+
+#[test]
 fn the_next_writer_of_the_same_client_waits_for_a_downgraded_lock() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();

@@ -6,6 +6,7 @@
 mod support;
 
 mod balancer;
+mod bare_guards;
 mod call_order;
 mod counter;
 mod counter_outcomes;

@@ -138,13 +138,15 @@ fn max_hold_ends_an_overrun_and_the_release_reports_it() {
 }
 
 #[test]
-fn a_block_that_closes_its_client_gives_its_lock_up() {
+fn a_block_that_closes_its_client_keeps_its_lock_and_is_not_waited_for() {
     let sandbox = Sandbox::new();
-    let client = connect(&sandbox, &shared().hosts());
+    let builder = Client::builder(format!("{}{}", shared().hosts(), sandbox.root));
+    let client = builder.grace_period(Duration::from_secs(3600)).connect().wait().unwrap();
     let block = enter(&client, "/lock", 1);
-    within([1], || client.close()).timeout(TIMEOUT).wait().unwrap();
-    assert!(sandbox.children("/lock").is_empty());
+    within([1], || client.close()).wait_for(TIMEOUT).unwrap().unwrap();
+    assert_stays(&sandbox, &block);
     block.release().wait().unwrap();
+    sandbox.await_children("/lock", 0);
 }
 
 #[test]

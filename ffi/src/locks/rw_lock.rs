@@ -16,8 +16,8 @@ use crate::text::text;
 /// writer wait for it, unless they join a read lock of their own thread or owner.
 ///
 /// By default it has no owner: a writer waits for all other guards, even those of its own thread, and a blocking reader
-/// joins a read lock that its thread has acquired. zkcoord_mutex_options_set_owner() and zkcoord_set_thread_owner() name an
-/// owner. Then, with the same client,
+/// joins a read lock that its thread has acquired, until the first of those guards is released.
+/// zkcoord_mutex_options_set_owner() and zkcoord_set_thread_owner() name an owner. Then, with the same client,
 /// - the owner can acquire a side that it already holds again: at once, without any request, and with the same token.
 ///   The side is released when its last guard is released;
 /// - the owner of the write side can acquire the read side too, and may then release the write side: no other writer

@@ -5,6 +5,7 @@ These files decide an outcome:
 - ``success.py``: whether a job that ends in ``sys.exit`` has succeeded, was stopped or has failed. It assumes that a
   signal handler's frame is in the traceback, and still holds the signal's number and the interrupted frame. It errs
   if a job calls its own signal handler. It assumes that gevent and eventlet suspend a greenlet in a ``switch`` method.
+  The same test of frames tells whether a handler is closing the client, and so has interrupted a guard's code.
 - ``entered.py``: which guard the end of ``with lock:`` releases. It assumes that ``with`` and the exit stacks load
   ``__exit__`` just before they call ``__enter__``, on the same thread.
 - ``signals.py``: whether a block releases its lock if a signal arrives as it ends. It assumes that pending handlers

@@ -46,7 +46,7 @@ class Run(Generic[_T]):
         (work, guard), scope = offer, FunctionScope()
         # Entered first, because a signal handler may call close() as soon as the work has started.
         scope.enter()
-        if work.start(scope.owner):
+        if work.start(scope.id):
             return Call(self, work, guard_class(guard, self._client), scope)
         scope.exit()
         return None

@@ -7,7 +7,7 @@ import sys
 import threading
 import weakref
 from contextvars import ContextVar
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -34,12 +34,20 @@ def current_greenlet() -> int | None:
     return None if greenlet.parent is None else number_of(greenlet)
 
 
+class _Life:
+    """Exists for as long as a thread or the process does."""
+
+
 class _Thread(threading.local):
     def __init__(self) -> None:
-        self.number = next(_numbers)
+        self.life = _Life()
+        self.number = number_of(self.life)
 
 
 _thread = _Thread()
+_process = _Life()
+# The numbers of an acquirer that is not known and may still be running, and of one that has ended.
+ANYBODY, NOBODY = number_of(_process), 0
 
 
 def current_thread() -> int:
@@ -54,12 +62,31 @@ def running_loop() -> AbstractEventLoop | None:
     return get() if get else None
 
 
+def current_task() -> int | None:
+    """Returns the number of the asyncio task that runs this code."""
+    task = (loop := running_loop()) and sys.modules["asyncio"].current_task(loop)
+    return number_of(task) if task else None
+
+
+def live_numbers() -> list[int]:
+    """Returns the numbers of the threads, tasks and greenlets that have not ended."""
+    # keyrefs() makes a copy, so other threads may add to the map meanwhile.
+    runners = [reference() for reference in _owners.keyrefs()]
+    return [_owners[runner] for runner in runners if runner is not None and not _has_ended(runner)]
+
+
+def _has_ended(runner: Any) -> bool:  # noqa: ANN401 - a task, a greenlet or a _Life
+    if hasattr(runner, "get_loop"):
+        return bool(runner.done() or runner.get_loop().is_closed())
+    return bool(getattr(runner, "dead", False))
+
+
 _scopes: ContextVar[tuple[FunctionScope, ...]] = ContextVar("zkcoord functions", default=())
 
 
 def enclosing_functions() -> list[int]:
     """Returns the functions and blocks that the current code is a part of, even from a child task."""
-    return [scope.owner for scope in _scopes.get()]
+    return [scope.id for scope in _scopes.get()]
 
 
 class Ownership(NamedTuple):
@@ -87,15 +114,14 @@ def enclosing_owner(client: object, path: str) -> int | None:
 
 def _runner() -> tuple[int, int | None]:
     """Returns the numbers of the current thread and task. A child task inherits the context, but runs concurrently."""
-    task = (loop := running_loop()) and sys.modules["asyncio"].current_task(loop)
-    return current_thread(), number_of(task) if task else None
+    return current_thread(), current_task()
 
 
 class FunctionScope:
     """Marks the code of one call of a function, or of one block, for :func:`enclosing_functions`."""
 
     def __init__(self, ownership: Ownership | None = None) -> None:
-        self.owner = next(_numbers)
+        self.id = next(_numbers)
         self._ownership = ownership
         self._runner = ownership and _runner()
         self._has_ended = False

@@ -10,6 +10,7 @@ from zkcoord import _zkcoord
 from zkcoord._arguments import lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
 from zkcoord._operations.advice import LockAdvice
+from zkcoord._runtime.owner import ANYBODY, current_task
 from zkcoord._runtime.spans import Subject, Traced
 from zkcoord.aio._awaiting import Awaiting, is_own_task
 from zkcoord.aio._block import Block
@@ -66,7 +67,9 @@ class Lock(LockAdvice, Block[Guard]):
         """Returns a coroutine in which the awaiting task calls ``begin``, because that task becomes the owner."""
 
         # It takes arguments, because a closure would keep four more objects alive while the call waits.
-        async def acquire(self: Lock, options: _zkcoord._AcquireOptions, begin: _Begin) -> Guard:
+        async def acquire(
+            self: Lock, options: _zkcoord._AcquireOptions, begin: _Begin, creator: int | None
+        ) -> Guard:
             if (on_queued := options["on_queued"]) is not None:
                 options["on_queued"] = in_loop(on_queued)
             start_span = cast("Traced", self._client)._start_span
@@ -77,10 +80,13 @@ class Lock(LockAdvice, Block[Guard]):
                     native = await result_of(begin(span.watch_queue(options)))
                     span.set_result(native)
             guard = Guard(native, self._client)
-            guard._is_bare = not is_own_task()
+            if is_own_task():
+                native.name_acquirer(creator or ANYBODY)  # this task ends now, as under asyncio.wait_for
+            else:
+                guard._is_bare = True
             return guard
 
-        return Awaiting(acquire(self, options, begin))
+        return Awaiting(acquire(self, options, begin, current_task()))
 
     async def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None]) -> Guard | None:
         start_span = cast("Traced", self._client)._start_span
@@ -93,5 +99,8 @@ class Lock(LockAdvice, Block[Guard]):
         if native is None:
             return None
         guard = Guard(native, self._client)
-        guard._is_bare = not is_own_task(self.try_acquire)
+        if is_own_task(self.try_acquire):
+            native.name_acquirer(ANYBODY)
+        else:
+            guard._is_bare = True
         return guard

@@ -180,7 +180,7 @@ class Client(
         As :meth:`zkcoord.Client.close`. If it is cancelled, the client is closed nevertheless, and additions that were
         not written until then are lost.
         """
-        await result_of(self._close(timeout, owner()))
+        await result_of(self._close(timeout, [owner()]))
 
     async def __aenter__(self) -> Self:
         return self

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Guard;
 use crate::error::Result;
+use crate::locks::held::acquirer::Acquirer;
 use crate::locks::held::hold::{Hold, Listener};
 use crate::locks::held::{HeldNode, HoldState};
 use crate::locks::scope::thread_owner;
@@ -55,6 +56,11 @@ impl Guard {
         self.holds().iter().for_each(|hold| hold.held_node().set_in_use(is_in_use));
     }
 
+    /// Sets the code that gets this guard, which decides what a close does while the guard is bare (`held/acquirer.rs`).
+    pub(crate) fn set_acquirer(&self, acquirer: Option<Acquirer>) {
+        drop(self.holds().first().map(|hold| hold.replace_acquirer(acquirer)));
+    }
+
     pub(crate) fn handle_loss(
         &self,
         handler: LossHandler,
@@ -66,6 +72,7 @@ impl Guard {
     /// Records that a block, such as Python's `with`, runs under the lock until the guard is released. `entered_by`
     /// is the id of the thread or task that runs it.
     pub(crate) fn attach_block(&self, entered_by: u64) {
+        self.set_acquirer(None);
         for hold in self.holds() {
             hold.attach(Box::new(hold.held_node().open_block(&[entered_by, thread_owner()])));
         }

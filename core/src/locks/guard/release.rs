@@ -36,8 +36,8 @@ impl Guard {
     /// quarter of a second); the release goes on in the background. `FORKED` in a child of fork().
     ///
     /// `LOCK_LOST` if another client can have had the lock, and no check or listener has reported that: the session has expired, the
-    /// node was deleted, or `max_hold` has passed. The guard is released all the same. If the session may have expired, the call
-    /// asks the servers for a second, and succeeds without a response.
+    /// node was deleted, or `max_hold` or the grace period of a close has passed. The guard is released all the same. If the session may
+    /// have expired, the call asks the servers for a second, and succeeds without a response.
     ///
     /// # Cancel safety
     /// The lock is released even if the operation is dropped after its start.
@@ -96,8 +96,9 @@ fn end_holds(
     is_explicit: bool,
     doubt_wait: Duration,
 ) -> std::result::Result<Option<Answer<()>>, UnseenLoss> {
-    let used = holds.iter().filter(|hold| !hold.has_ended()).map(|hold| hold.held_node());
-    let mut unaware: Few<_> = used.filter(|node| node.is_unaware()).cloned().collect();
+    let used = holds.iter().filter(|hold| !hold.has_ended());
+    let mut unaware: Few<_> =
+        used.filter(|hold| hold.is_unaware()).map(|hold| hold.held_node().clone()).collect();
     // A loss of one companion is that of the whole guard, so the program has been told of all or none.
     if unaware.len() < holds.len() {
         unaware.clear();

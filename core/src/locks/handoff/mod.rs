@@ -193,6 +193,7 @@ impl LocalQueue {
             };
             hold.set_handoff_target(self.clone(), waiter.handoff);
             let guard = Guard::new(context.clone(), hold);
+            guard.set_acquirer(waiter.acquirer.take());
             if let Err(closed) = self.admission.get_or_init(|| context.shared()).check(&guard) {
                 drop(guard.into_held_node());
                 waiter.fail(closed);

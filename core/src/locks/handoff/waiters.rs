@@ -7,6 +7,7 @@ use tokio::sync::oneshot;
 
 use crate::error::{Error, Result};
 use crate::locks::guard::Guard;
+use crate::locks::held::acquirer::Acquirer;
 use crate::locks::held::hold::HandoffOptions;
 use crate::locks::owner::role::Requester;
 use crate::metrics::labels::Acquire;
@@ -18,6 +19,7 @@ use crate::stats::Wait;
 pub(crate) struct Waiter {
     pub(super) answer: oneshot::Sender<Result<Guard>>,
     pub(super) requester: Requester,
+    pub(super) acquirer: Option<Acquirer>,
     pub(super) handoff: HandoffOptions,
     /// Its number in the order of arrival.
     number: u64,
@@ -31,12 +33,16 @@ impl Waiter {
     /// Returns a waiter that starts now, and the receiver of its answer.
     pub(crate) fn new(
         requester: Requester,
+        acquirer: Option<Acquirer>,
         handoff: HandoffOptions,
         options: CallOptions,
         wait: Wait,
     ) -> (Waiter, Answer<Guard>) {
         let (answer, receiver) = oneshot::channel();
-        (Waiter { answer, requester, handoff, number: 0, timer: None, options, wait }, receiver.into())
+        (
+            Waiter { answer, requester, acquirer, handoff, number: 0, timer: None, options, wait },
+            receiver.into(),
+        )
     }
 
     /// Returns the waiter's options if they depend on its position in the queue, as `max_waiters` does.

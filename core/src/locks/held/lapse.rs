@@ -66,6 +66,15 @@ impl HeldNode {
 
     /// Records that the program has seen the loss.
     pub(crate) fn note_loss_seen(&self) {
+        self.state.lock().is_loss_checked = true;
+        self.note_loss_may_be_seen();
+    }
+
+    pub(super) fn is_loss_checked(&self) -> bool {
+        self.state.lock().is_loss_checked
+    }
+
+    fn note_loss_may_be_seen(&self) {
         let mut state = self.state.lock();
         state.is_loss_seen = true;
         let may_stop_others =
@@ -78,7 +87,7 @@ impl HeldNode {
 
     /// Records that a listener was told of the loss.
     pub(crate) fn note_listener_notified(&self) {
-        self.note_loss_seen();
+        self.note_loss_may_be_seen();
         self.note_loss_raised();
     }
 

@@ -57,6 +57,15 @@ impl HeldNode {
         }
     }
 
+    /// Warns that a close frees this node although its bare guard may still be in use.
+    pub(super) fn warn_of_freed_guard(&self) {
+        const MESSAGE: &str = "freed by a close, because its guard was not released within the grace period; release it before \
+                               the close, or raise the grace period if its code takes longer";
+        let node = self.node.clone();
+        tracing::warn!(node = &*node, "{MESSAGE}");
+        callback::dispatch(move || stderr::print(&node, MESSAGE));
+    }
+
     /// Warns that the program may have abandoned this node's guard. `action` is what a call of the same client does with the node.
     pub(super) fn warn_of_kept_guard(&self, action: &str) {
         static WARNING: OnceEachProcess = OnceEachProcess::new();

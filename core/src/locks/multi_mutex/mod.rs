@@ -14,6 +14,7 @@ use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire;
 use crate::locks::guard::Guard;
+use crate::locks::held::acquirer::Acquirer;
 use crate::locks::labels::{Labels, keep_error};
 use crate::locks::owner::role::Requester;
 use crate::locks::queue::node_name::{self, Scheme};
@@ -189,6 +190,7 @@ impl MultiMutex {
             Ok(acquire::acquire(
                 context,
                 Call::new(&self.meters, &PathList(paths)),
+                Some(Acquirer::current()),
                 self.attempt(context, paths),
             ))
         })
@@ -219,6 +221,7 @@ impl MultiMutex {
             Ok(acquire::try_acquire(
                 context,
                 Call::new(&self.meters, &PathList(paths)),
+                Some(Acquirer::current()),
                 self.attempt(context, paths),
             ))
         })

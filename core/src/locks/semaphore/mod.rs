@@ -12,6 +12,7 @@ use crate::context::{Context, SharedContext};
 use crate::error::{Error, Result};
 use crate::locks::acquire;
 use crate::locks::guard::Guard;
+use crate::locks::held::acquirer::Acquirer;
 use crate::locks::labels::{Labels, keep_error};
 use crate::locks::queue::inspect::Queue;
 use crate::metrics::Kind;
@@ -136,6 +137,7 @@ impl Semaphore {
             Ok(acquire::acquire(
                 context,
                 Call::new(&self.meters, &path.as_str()),
+                Some(Acquirer::current()),
                 self.attempt(context, path, permits),
             ))
         })
@@ -166,6 +168,7 @@ impl Semaphore {
             Ok(acquire::try_acquire(
                 context,
                 Call::new(&self.meters, &path.as_str()),
+                Some(Acquirer::current()),
                 self.attempt(context, path, permits),
             ))
         })

@@ -26,8 +26,7 @@ pub(in crate::session) struct ClosedSession {
 impl ClosedSession {
     /// Notes the nodes of a session, if it must outlast its client (step 1). Call it before the session ends for the program.
     pub(in crate::session) fn if_in_use(session: &Session) -> Option<ClosedSession> {
-        let mut in_use = session.lease_keeper.tracked_nodes();
-        in_use.extend(session.lost_nodes.tracked_nodes());
+        let mut in_use = session.tracked_nodes();
         in_use.retain(|node| node.outlasts_close());
         if in_use.is_empty() {
             return None;
@@ -75,9 +74,16 @@ impl ClosedSession {
     }
 }
 
-#[cfg(threads)]
 impl Session {
+    /// Returns the nodes that are held, or lost and not deleted yet. One that is just being lost may be listed twice.
+    pub(crate) fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
+        let mut nodes = self.lease_keeper.tracked_nodes();
+        nodes.extend(self.lost_nodes.tracked_nodes());
+        nodes
+    }
+
     /// Ends the session for the program, as a close does, and waits until no code needs its nodes.
+    #[cfg(threads)]
     pub(crate) async fn close_when_unused(&self) {
         let nodes = ClosedSession::if_in_use(self);
         self.set_closed();

@@ -36,6 +36,8 @@ checks! {
     NoInternalError,
     // run.rs
     NoTaskIsLeft, NoNodeIsLeft, NoDirectoryIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
+    // bare_guards.rs
+    BareGuardGetsItsGrace, BareGuardGoesAfterItsGrace, CloseWaitsOnlyForOtherCode, FreedGuardReportsItsLoss,
     // call_order.rs
     OrderOfCalls,
     // coincidences.rs
@@ -99,6 +101,8 @@ checks! {
     IdleLimiterGrantsABurst, RetryAfterSuffices, ResetFreesPermits, LimitIsKept, OwnLimitIsKept,
     // rates.rs
     WaitersReachTheRate, SaturatedLimitIsKept,
+    // readers.rs
+    ReadsStarveNoWriter, ReaderDoesNotWaitForItself,
     // rollouts.rs
     StrictestLiveLimitIsInForce,
     // run_loops.rs

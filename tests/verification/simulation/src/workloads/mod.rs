@@ -1,5 +1,6 @@
 //! The calls of each recipe, with a specification that shares no code with the core.
 
+mod bare_guards;
 mod bursts;
 pub mod call_order;
 mod coincidences;
@@ -30,6 +31,7 @@ mod permits;
 mod queues;
 mod rate_limiter;
 mod rates;
+mod readers;
 mod reconnects;
 mod repeated_run;
 mod rollouts;

@@ -265,7 +265,10 @@ impl Workload for Owners {
         self.work(caller).boxed()
     }
 
-    fn finish<'a>(&'a self, _: &'a Caller) -> BoxFuture<'a, ()> {
-        Box::pin(async {})
+    fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
+        Box::pin(async {
+            super::readers::stage(caller).await;
+            super::bare_guards::stage(caller).await;
+        })
     }
 }

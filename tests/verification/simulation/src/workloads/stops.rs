@@ -123,7 +123,7 @@ impl Stage<'_> {
         let guard = self.holder.expect("acquire", self.holder.client.mutex(self.lock()).acquire()).await;
         guard.start_block(unique_owner(), self.owner).expect("the client is open");
         within([self.owner], || self.holder.close()).on_done(drop);
-        self.hand_over(Some(0), || drop(guard)).await;
+        self.hand_over(None, || drop(guard)).await;
     }
 
     async fn exceed_max_hold(&self) {

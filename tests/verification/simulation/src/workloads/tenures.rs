@@ -2,7 +2,7 @@
 //!
 //! 1. While its session lives, a tenure keeps its nodes and no second holder starts. A client never closes that session itself, and
 //!    a short outage does not end it.
-//! 2. Only the program ends that earlier: by `max_hold`, by a close from inside the block, or by stopping a bare guard.
+//! 2. Only the program ends that earlier: by `max_hold`, or by stopping a bare guard (`bare_guards.rs`).
 //! 3. Once the code has ended, its nodes go.
 
 use std::collections::BTreeMap;

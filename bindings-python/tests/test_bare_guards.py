@@ -1,0 +1,153 @@
+"""What a close does with guards outside ``with``, and with the block that calls it."""
+
+import asyncio
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+import zkcoord
+from conftest import TIMEOUT, Sandbox, eventually
+from zkcoord import Client, aio
+
+# A grace period that outlasts the test.
+LONG = 3600
+
+SERVICE = """
+import signal, threading, time
+def step():
+    print("begun", flush=True)
+    stopped.wait()
+    print("stopping", flush=True)
+    sys.stdin.readline()
+def bare():
+    guard = client.mutex("/lock").acquire()
+    try:
+        step()
+    finally:
+        guard.release()
+def block():
+    with client.mutex("/lock"):
+        step()
+def close(*_):
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    client.close()
+    stopped.set()
+def leave(*_):
+    stopped.set()
+    sys.exit()
+stopped = threading.Event()
+with zkcoord.connect(hosts, grace_period=3600) as client:
+"""
+STOPS = {
+    "a handler closes under a block": "signal.signal(signal.SIGTERM, close); block()",
+    "a handler closes under try": "signal.signal(signal.SIGTERM, close); bare()",
+    "a handler exits beside a worker": (
+        "signal.signal(signal.SIGTERM, leave); threading.Thread(target=bare).start(); time.sleep(3600)"
+    ),
+}
+
+
+@pytest.mark.unix("signals")
+@pytest.mark.parametrize("stop", STOPS.values(), ids=STOPS)
+def test_a_step_keeps_its_lock_through_sigterm(sandbox: Sandbox, client: Client, stop: str) -> None:
+    service = sandbox.run_python(f"{SERVICE}    {stop}")
+    assert service.stdout.readline() == "begun\n"
+    service.terminate()
+    assert service.stdout.readline() == "stopping\n"
+    with pytest.raises(zkcoord.AcquireTimeout):
+        client.mutex("/lock").acquire(timeout=1)
+    assert service.communicate("\n", TIMEOUT) == ("", "")
+    assert service.returncode == 0
+    client.mutex("/lock").acquire(TIMEOUT).release()
+
+
+def test_a_parked_guard_is_freed_with_a_warning(sandbox: Sandbox, caplog: pytest.LogCaptureFixture) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        with zkcoord.connect(sandbox.hosts, grace_period=0.2) as client:
+            guard = pool.submit(client.mutex("/lock").acquire).result()
+        sandbox.await_children("/lock", 0)
+    assert eventually(lambda: "was not released within the grace period" in caplog.text)
+    with pytest.raises(zkcoord.LockLost, match="its client was closed"):
+        guard.release()
+
+
+def test_a_close_frees_its_own_guard_that_of_an_ended_thread_and_a_dropped_one(sandbox: Sandbox) -> None:
+    with ThreadPoolExecutor(1) as pool, zkcoord.connect(sandbox.hosts, grace_period=LONG) as client:
+        with pytest.warns(RuntimeWarning, match="was never released"):
+            pool.submit(lambda: bool(client.mutex("/dropped").acquire())).result()
+        guards = [client.mutex("/own").acquire()]
+        thread = threading.Thread(target=lambda: guards.append(client.mutex("/ended").acquire()))
+        thread.start()
+        thread.join()
+    assert [sandbox.children(path) for path in ("/dropped", "/own", "/ended")] == [[], [], []]
+    for guard in guards:
+        guard.release()
+
+
+def test_a_close_does_not_wait_for_a_block_that_another_thread_has_acquired(sandbox: Sandbox) -> None:
+    client = zkcoord.connect(sandbox.hosts, grace_period=LONG)
+    with ThreadPoolExecutor(1) as pool, pool.submit(client.mutex("/lock").acquire).result():
+        client.close()
+        assert len(sandbox.children("/lock")) == 1
+    sandbox.await_children("/lock", 0)
+
+
+ACQUIRES = {
+    "awaited": lambda mutex: mutex.acquire(),
+    "as a task": lambda mutex: asyncio.create_task(mutex.acquire()),
+    "a try as a task": lambda mutex: asyncio.create_task(mutex.try_acquire(TIMEOUT)),
+}
+
+
+@pytest.mark.parametrize("acquire", ACQUIRES.values(), ids=ACQUIRES)
+async def test_a_close_waits_for_another_task(sandbox: Sandbox, acquire) -> None:
+    begun = asyncio.Event()
+
+    async def work(mutex: aio.Mutex) -> list[str]:
+        guard = await acquire(mutex)
+        try:
+            begun.set()
+            await guard.lost.wait()
+            await guard.create("/checkpoint", b"")
+            return sandbox.children("/lock")
+        finally:
+            await guard.release()
+
+    async with aio.connect(sandbox.hosts, grace_period=LONG) as client:
+        working = asyncio.create_task(work(client.mutex("/lock")))
+        await begun.wait()
+    assert len(await working) == 1
+
+
+async def test_a_close_frees_the_guards_of_its_own_task_and_of_an_ended_one(sandbox: Sandbox) -> None:
+    async with aio.connect(sandbox.hosts, grace_period=LONG) as client:
+
+        async def leak() -> aio.Guard:
+            return await client.mutex("/ended").acquire()
+
+        guards = [
+            await client.mutex("/own").acquire(),
+            await asyncio.create_task(client.mutex("/child").acquire()),
+            await asyncio.create_task(leak()),
+        ]
+    assert [sandbox.children(path) for path in ("/own", "/child", "/ended")] == [[], [], []]
+    for guard in guards:
+        await guard.release()
+
+
+async def test_a_blocking_close_keeps_the_guard_of_a_task_that_it_holds_up(sandbox: Sandbox) -> None:
+    client, closed = zkcoord.connect(sandbox.hosts, grace_period=LONG), asyncio.Event()
+
+    async def work() -> list[str]:
+        guard = client.mutex("/lock").try_acquire(TIMEOUT)
+        await closed.wait()
+        nodes = sandbox.children("/lock")
+        guard.release()
+        return nodes
+
+    working = asyncio.create_task(work())
+    await asyncio.sleep(0)
+    client.close()
+    closed.set()
+    assert len(await working) == 1
+    sandbox.await_children("/lock", 0)

@@ -1,0 +1,73 @@
+//! Gives the grace period of a close to the bare guards that may still be in use (`locks/held/acquirer.rs`).
+//!
+//! 1. Such a guard keeps its nodes until its release, as a block does. That also holds if the close returns earlier.
+//! 2. The close counts it as running code, and tells it to stop (`running.rs`), unless its code cannot run during the close. Its
+//!    grace period then begins when the close has finished.
+//! 3. After the grace period, its nodes are freed with a warning, and its release fails. Keeping them would hang a program that has
+//!    merely parked the guard.
+
+use std::sync::Arc;
+
+use tokio::sync::oneshot;
+use tokio::time::sleep;
+
+use super::running::{Function, Kind, Running};
+use crate::context::Context;
+use crate::locks::guard::Admission;
+use crate::locks::held::HeldNode;
+use crate::locks::held::acquirer::{AtClose, Closer};
+use crate::locks::held::hold::Hold;
+use crate::locks::{Guard, unique_owner};
+use crate::session::TrackedNode;
+
+/// Begins the grace period of the client's bare guards. Does nothing if a close or the exit of the process has already begun.
+pub(crate) fn keep_in_use(context: &Context, closer: &Closer) {
+    if context.shared::<Running>().check_open().is_err() {
+        return;
+    }
+    // Do this first, so that a guard which is being granted is either found below or registers itself.
+    context.shared::<Admission>().require(Guard::start_bare);
+    for hold in holds(context) {
+        let Some(acquirer) = hold.replace_acquirer(None) else { continue };
+        match closer.decide(&acquirer) {
+            AtClose::Free => {}
+            at_close => keep(context, hold, at_close, acquirer.thread()),
+        }
+    }
+}
+
+/// Returns the holds on the nodes that the client still has.
+pub(crate) fn holds(context: &Context) -> Vec<Arc<Hold>> {
+    let nodes = context.supervisor().session_now().map(|session| session.tracked_nodes());
+    nodes.into_iter().flatten().filter_map(HeldNode::of).flat_map(|node| node.holds()).collect()
+}
+
+fn keep(context: &Context, hold: Arc<Hold>, at_close: AtClose, thread: Option<u64>) {
+    let (node, supervisor) = (hold.held_node().clone(), context.supervisor().clone());
+    let kept = node.keep_for_bare_guard();
+    let registration = (at_close == AtClose::Wait).then(|| {
+        let mut code = Function::new(Kind::Bare, &hold, unique_owner(), true);
+        code.thread = thread;
+        code.register(context)
+    });
+    let (until_release, released) = oneshot::channel::<()>();
+    hold.attach(Box::new(until_release));
+    let grace = node.session().grace();
+    context.spawn(async move {
+        let overdue = async {
+            if at_close == AtClose::Keep {
+                supervisor.closed().await;
+            }
+            sleep(grace).await;
+            node.without_block().await;
+        };
+        tokio::select! {
+            biased;
+            _ = released => {}
+            () = overdue => node.free_after_close(),
+        }
+        // In this order, because the close goes on as soon as the registration ends.
+        drop(kept);
+        drop(registration);
+    });
+}

@@ -1,0 +1,173 @@
+//! What a close does with guards that no block or function stands for.
+
+use std::sync::mpsc;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use zkcoord::Closer;
+use zkcoord::{Client, ErrorCode, Guard, Loss, unique_owner};
+use zkcoord_testkit::shared;
+
+use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
+
+const SHORT: Duration = Duration::from_millis(300);
+/// A grace period that outlasts the test.
+const LONG: Duration = Duration::from_secs(3600);
+
+fn connect(sandbox: &Sandbox, grace: Duration) -> Client {
+    let builder = Client::builder(format!("{}{}", shared().hosts(), sandbox.root));
+    builder.grace_period(grace).connect().wait().unwrap()
+}
+
+/// Returns the result of `work` on a thread that lives until the second value is dropped.
+fn on_live_thread<T: Send + 'static>(
+    client: &Client,
+    work: impl FnOnce(Client) -> T + Send + 'static,
+) -> (T, mpsc::Sender<()>) {
+    let (client, (sender, result), (life, ended)) = (client.clone(), mpsc::channel(), mpsc::channel());
+    thread::spawn(move || {
+        drop(sender.send(work(client)));
+        ended.recv()
+    });
+    (result.recv().unwrap(), life)
+}
+
+fn nodes_left(sandbox: &Sandbox, guard: &Guard) -> usize {
+    let exists = |node: &str| sandbox.observer.exists(&sandbox.path(node)).unwrap().is_some();
+    guard.tokens().unwrap().iter().filter(|(node, _)| exists(node)).count()
+}
+
+const WAYS: [fn(Client) -> Guard; 8] = [
+    |client| granted(&mut client.mutex("/lock").acquire()),
+    |client| client.mutex("/lock").try_acquire().timeout(TIMEOUT).wait().unwrap().unwrap(),
+    |client| granted(&mut client.mutex("/lock").handoff(3).acquire()),
+    |client| granted(&mut client.reentrant_mutex("/lock").owned_by(1).acquire()),
+    |client| granted(&mut client.rw_lock("/lock").write().acquire()),
+    |client| granted(&mut client.semaphore("/slots", 2).acquire(2)),
+    |client| granted(&mut client.multi_mutex(["/a", "/b"]).acquire()),
+    |client| granted(&mut client.election("/leader").campaign()),
+];
+
+#[test]
+fn a_close_waits_for_the_guard_of_another_thread() {
+    for acquire in WAYS {
+        let sandbox = Sandbox::new();
+        let client = connect(&sandbox, LONG);
+        let (guard, _life) = on_live_thread(&client, acquire);
+        let mut closing = client.close();
+        assert!(is_waiting(&mut closing), "{guard:?}");
+        assert_eq!(guard.lost().timeout(TIMEOUT).wait().unwrap(), Loss::Resigned);
+        guard.create("/checkpoint", "").timeout(TIMEOUT).wait().unwrap();
+        assert_eq!(nodes_left(&sandbox, &guard), guard.tokens().unwrap().len());
+        guard.release().wait().unwrap();
+        closing.wait_for(TIMEOUT).unwrap().unwrap();
+        assert_eq!(nodes_left(&sandbox, &guard), 0);
+    }
+}
+
+#[test]
+fn a_close_waits_for_a_turn_and_a_shard_that_were_never_started() {
+    let sandbox = Sandbox::new();
+    let client = connect(&sandbox, LONG);
+    let (run, _life) = on_live_thread(&client, |client| client.once("/job").begin().wait().unwrap().unwrap());
+    let mut closing = client.close();
+    assert!(is_waiting(&mut closing));
+    run.succeed().timeout(TIMEOUT).wait().unwrap();
+    drop(run);
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
+
+    let client = connect(&sandbox, LONG);
+    let ((guard, _worker), _life) = on_live_thread(&client, |client| {
+        let worker = client.shards("/shards", 1).worker().unwrap();
+        (worker.next().timeout(TIMEOUT).wait().unwrap().unwrap().1, worker)
+    });
+    let mut closing = client.close();
+    assert!(is_waiting(&mut closing));
+    assert_eq!(nodes_left(&sandbox, &guard), 1);
+    drop(guard);
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
+}
+
+#[test]
+fn a_close_waits_for_the_guard_of_another_task_but_not_for_its_own() {
+    let sandbox = Sandbox::new();
+    let client = connect(&sandbox, LONG);
+    let (mutex, own) = (client.mutex("/lock"), client.mutex("/own"));
+    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
+    let guard = runtime.block_on(runtime.spawn(async move { mutex.acquire().await })).unwrap().unwrap();
+    let closer = runtime.spawn(async move { (own.acquire().await.unwrap(), client.close()) });
+    let (_own, mut closing) = runtime.block_on(closer).unwrap();
+    assert!(is_waiting(&mut closing));
+    drop(guard);
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
+}
+
+#[test]
+fn the_guards_of_the_closer_and_of_an_ended_thread_go_at_once() {
+    for acquire in WAYS {
+        let sandbox = Sandbox::new();
+        let client = connect(&sandbox, LONG);
+        let (own, other) = (acquire(client.clone()), client.mutex("/ended"));
+        let ended = thread::spawn(move || granted(&mut other.acquire())).join().unwrap();
+        client.close().wait_for(TIMEOUT).unwrap().unwrap();
+        for guard in [own, ended] {
+            assert_eq!(nodes_left(&sandbox, &guard), 0);
+            guard.release().wait().unwrap();
+        }
+    }
+}
+
+#[test]
+fn a_parked_guard_is_freed_after_the_grace_period_and_its_release_fails() {
+    for acquire in WAYS {
+        let sandbox = Sandbox::new();
+        let client = connect(&sandbox, SHORT);
+        let ((guard, _life), began) = (on_live_thread(&client, acquire), Instant::now());
+        client.close().wait_for(TIMEOUT).unwrap().unwrap();
+        assert!(began.elapsed() >= SHORT);
+        assert!(zkcoord_testkit::eventually(TIMEOUT, || nodes_left(&sandbox, &guard) == 0));
+        let error = guard.release().wait().unwrap_err();
+        assert_eq!(error.code(), ErrorCode::LockLost);
+        assert!(error.to_string().contains("the grace period has passed"), "{error}");
+    }
+}
+
+#[test]
+fn a_guard_keeps_its_grace_period_if_the_close_returns_earlier() {
+    let interrupt = |client: &Client| {
+        let mut closer = Closer::current();
+        (closer.follows_signal, closer.blocks_thread) = (true, true);
+        client.close_as(closer)
+    };
+    for is_interrupted in [true, false] {
+        let sandbox = Sandbox::new();
+        let client = connect(&sandbox, LONG);
+        let acquire = |client: Client| granted(&mut client.multi_mutex(["/a", "/b"]).acquire());
+        let ((guard, _life), mut closing) = match is_interrupted {
+            true => ((acquire(client.clone()), mpsc::channel().0), interrupt(&client)),
+            false => (on_live_thread(&client, acquire), client.close().timeout(SHORT)),
+        };
+        let _may_time_out = closing.wait_for(TIMEOUT).unwrap();
+        thread::sleep(SHORT * 3);
+        assert_eq!(nodes_left(&sandbox, &guard), 2);
+        guard.release().wait().unwrap();
+        sandbox.await_children("/a", 0);
+        sandbox.await_children("/b", 0);
+    }
+}
+
+#[test]
+fn a_guard_stays_held_under_a_function_that_is_not_told_to_stop() {
+    let sandbox = Sandbox::new();
+    let client = connect(&sandbox, LONG);
+    let ((outer, inner), _life) = on_live_thread(&client, |client| {
+        let outer = granted(&mut client.mutex("/outer").acquire());
+        outer.start_function(unique_owner(), false).unwrap();
+        (outer, granted(&mut client.mutex("/inner").acquire()))
+    });
+    let mut closing = client.close();
+    assert!(is_waiting(&mut closing));
+    assert!(inner.is_held());
+    drop((inner, outer));
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
+}
