@@ -59,6 +59,16 @@ def test_no_caller_waits_for_it(sandbox: Sandbox, client: Client, asker: KazooCl
     sandbox.client().semaphore("/semaphore", 1).acquire(timeout=TIMEOUT).release()
 
 
+def test_it_does_not_keep_a_job_running(sandbox: Sandbox, client: Client, asker: KazooClient) -> None:
+    job = client.once("/job")
+    job.run(lambda: None)
+    # What a process leaves that dies during the run.
+    with sandbox.client().once("/running").begin():
+        asker.set("/job/record", asker.get("/running/record")[0])
+    asker.create(f"/job/lock/{MAILBOX}", ephemeral=True, makepath=True)
+    assert not job.status().running
+
+
 def test_a_question_uses_one_sequence_number(sandbox: Sandbox, client: Client, asker: KazooClient) -> None:
     """The alert for a stuck mutex takes three."""
     with client.mutex("/a"):

@@ -18,7 +18,7 @@ use super::retries::Retries;
 use crate::context::Context;
 use crate::error::Result;
 use crate::op::Retry;
-use crate::path::{SWEEP_PIN, ZnodePath, name_of};
+use crate::path::{SWEEP_PIN, ZnodePath, is_mailbox, name_of};
 use crate::session::{BatchedLink, Entry, Fault, NodeMode, Refusal, Write, Written, time_probe};
 
 /// The name of the mutex's directory.
@@ -251,7 +251,7 @@ impl Nodes {
         let names = self.request("reading", |link| async move {
             none_if_missing(link.children(self.lock.as_str()).await)
         });
-        Ok(names.await?.is_some_and(|names| names.iter().any(|name| name != SWEEP_PIN)))
+        Ok(names.await?.is_some_and(|names| names.iter().any(|name| name != SWEEP_PIN && !is_mailbox(name))))
     }
 
     /// Returns the leader's time, by creating a temporary child under the record or else under one of its ancestors. The
