@@ -46,6 +46,8 @@ pub(super) struct Standby {
     /// What kept the call from running the job when it last began to wait.
     reason: Option<SkipReason>,
     has_queued: bool,
+    /// `true` if no run is due, and the call wants the mutex only to store the adoption of its schedule.
+    pub(super) only_adopts: bool,
     /// The start time of the last run that is known to have failed, and when the call learned that.
     failure: Option<(i64, Instant)>,
     /// When the back-off after that failure ends, once the call has the mutex.
@@ -155,23 +157,25 @@ impl Call {
         waited
     }
 
-    /// Waits until another client's success makes this call's run unnecessary (step 2).
+    /// Waits until another client has finished the run, or has stored the adoption, for which this call has queued (step 2).
     async fn finished_elsewhere(&mut self) -> Result<Skip> {
         let mut overwritten = None;
         loop {
             let (record, mut watch) = self.nodes.watch_record().await?;
-            match &record {
-                Some(run) if run.progress == Progress::Done && record != self.standby.last => {
-                    if let RecordStatus::Skip(why, last, control) = self.read().await? {
-                        return Ok(self.skip(why, last, control));
-                    }
+            let is_newly_done = record != self.standby.last
+                && record.as_ref().is_some_and(|run| run.progress == Progress::Done);
+            if is_newly_done || self.standby.only_adopts {
+                if let RecordStatus::Skip(why, last, control) = self.read().await? {
+                    return Ok(self.skip(why, last, control));
                 }
+            } else if let Some(run) = record.as_ref().filter(|_| record == overwritten) {
                 // Only a later holder of the mutex writes the record unchanged. If that standby is stopped during its back-off, this
                 // one must not start the back-off anew.
-                Some(run) if run.progress == Progress::Running && record == overwritten => {
+                if run.progress == Progress::Running {
                     self.standby.note_failure(run);
                 }
-                _ => self.standby.last.clone_from(&record),
+            } else {
+                self.standby.last.clone_from(&record);
             }
             overwritten = if watch.wait().await == WatchEvent::Changed { record } else { None };
         }

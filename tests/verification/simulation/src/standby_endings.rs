@@ -75,6 +75,10 @@ pub fn print() {
     }
     let round_trips = measure(one_server(), release_a_fleet());
     println!("\nThe last of {FLEET} standbys returns {round_trips:.1} round trips after the job's function.");
+    let round_trips = measure(one_server(), change_the_schedule());
+    println!(
+        "The last of {FLEET} hosts that ask with a new schedule returns after {round_trips:.1} round trips."
+    );
 }
 
 fn one_server() -> Config {
@@ -94,10 +98,31 @@ async fn release_a_fleet() -> Result<f64> {
     for standby in standbys {
         last = last.max(standby.await.expect("no panic")?);
     }
-    // Asking for a finished job takes one round trip.
+    in_round_trips(last - ended, &job).await
+}
+
+/// Returns the round trips until a whole fleet has learned that no run of its new schedule is due.
+async fn change_the_schedule() -> Result<f64> {
+    let (_client, job) = connect(Job::Daily).await?;
+    job.run(async |_| Ok::<_, Error>(()), None).await?;
+    let at = world::now() + RUN_TIME;
+    let ask = || async move {
+        let job = connect(Job::Daily).await?.0.once("/job").schedule("0 0 29 2 *").tz("UTC");
+        sleep(at - world::now()).await;
+        job.begin().timeout(DAY).await.map(|_| world::now())
+    };
+    let mut last = at;
+    for asking in join_all((0..FLEET).map(|_| Host::start().spawn(ask()))).await {
+        last = last.max(asking.expect("no panic")?);
+    }
+    in_round_trips(last - at, &job).await
+}
+
+/// Divides `time` by that of a call for a finished job, which takes one round trip.
+async fn in_round_trips(time: Millis, job: &Once) -> Result<f64> {
     let asked = world::now();
     drop(job.begin().await?);
-    Ok((last - ended) as f64 / (world::now() - asked) as f64)
+    Ok(time as f64 / (world::now() - asked) as f64)
 }
 
 async fn connect(job: Job) -> Result<(Client, Once)> {
