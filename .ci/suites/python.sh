@@ -11,7 +11,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 package=bindings-python
 report=$logs/python${1:+-$1}.xml
-documents=("$package"/tests/test_{readme,docs,frameworks,migration}.py)
+documents=("$package"/tests/test_{readme,docs,frameworks,migration,mixed_fencing}.py)
 # These depend on the interpreter: on its frames, signals, exit, fork, threads, asyncio, pickles and argument parser.
 interpreter=(
     "$package"/tests/test_{advice,decorator,dropped_guards,exit,fork,once_exit,reentry,signals,subinterpreter,threads}.py

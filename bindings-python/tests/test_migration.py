@@ -13,7 +13,8 @@ from kazoo.client import KazooClient
 from kazoo.exceptions import NoNodeError
 from zkcoord_testkit import Kit, ZooKeeper
 
-BEFORE, AFTER, EXITING_LEADER, LATCH = blocks("migration")
+# test_mixed_fencing.py runs the other blocks.
+BEFORE, AFTER, EXITING_LEADER, LATCH = blocks("migration")[:4]
 ORDERS = 30
 # The functions that the page leaves to the reader. Creating a directory fails if another host is shipping too.
 APPLICATION = """
