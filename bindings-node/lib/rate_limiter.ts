@@ -31,7 +31,8 @@ export interface RateLimiterOptions {
   /**
    * The outcome of a call when no server answers. `'raise'`, the default: the call rejects, or waits for a connection if it waits at
    * all. `'allow'` and `'deny'`: it is answered as if there were no limit, or as if it were exhausted; `acquire` when no
-   * server could be reached for a quarter of the session timeout, or at its own timeout.
+   * server could be reached for a quarter of the session timeout, or at its own timeout. A frozen server takes up to twice as long
+   * to notice, and an `acquire` that times out in the first quarter rejects.
    */
   onUnreachable?: 'raise' | 'allow' | 'deny' | undefined
   /** Its label in metrics. */

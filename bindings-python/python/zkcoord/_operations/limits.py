@@ -51,7 +51,8 @@ class LimitFactory(Generic[_RateLimiter, _MissGuard]):
             on_unreachable: The outcome when no server answers. ``"raise"``: the call raises, or waits for a connection
                 if it waits at all. ``"allow"`` and ``"deny"``: it is answered as if there were no limit, or as if it
                 were exhausted; ``acquire`` when no server could be reached for a quarter of the session timeout, or at
-                its own timeout.
+                its own timeout. A frozen server takes up to twice as long to notice, and an ``acquire`` that times out
+                in the first quarter raises.
             name: Its label in metrics.
 
         Raises:
@@ -108,6 +109,8 @@ class LimitFactory(Generic[_RateLimiter, _MissGuard]):
                 if its timeout is 0. ``"allow"``: the key is looked up without the servers when none could be reached
                 for a quarter of the session timeout, or at the timeout of the call if that is shorter; callers of this
                 client still share a lookup, and misses are not recorded. ``"deny"``: the key is then reported absent.
+                A frozen server takes up to twice as long to notice, and a call that times out in the first quarter
+                raises.
             name: Its label in metrics.
 
         Raises:

@@ -31,6 +31,7 @@ with --every, a trial run by hand can cost the next scheduled one.
 
 A run succeeds if the command exits with 0 on its own. If it fails or its host dies, the next
 host to ask runs it again. The servers' clock decides when a run is due; see docs/once.md.
+With --every, a run may start up to a quarter of the period early.
 The command gets its scheduled time in ZKCOORD_DUE, like 2026-01-31T02:00:00Z. The rest of
 the environment and signals work as for zkcoord lock.
 
