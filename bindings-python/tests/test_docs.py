@@ -303,7 +303,7 @@ def test_the_walk_through_shows_a_queue_a_crash_and_a_counter(sandbox: Sandbox) 
     sandbox.await_children("/demo/lock", 2)
 
     # Hosts, times and the unique ids vary.
-    varying = re.compile(r"\S+(?=:\d+ +since)|(?<=since )\S+ \S+|(?<=_c_)\S+(?=-lock-)")
+    varying = re.compile(r"\S+(?=:\d+ +queued)|(?<=queued )\S+ \S+|(?<=_c_)\S+(?=-lock-)")
     (shown,) = blocks("how-it-works", "text")
     pids = {"4711": str(holder.pid), "4720": str(waiter.pid)}
     expected = re.sub("|".join(pids), lambda pid: pids[pid[0]], shown)
