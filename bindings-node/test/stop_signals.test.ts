@@ -54,6 +54,24 @@ unix(scenario)('a parked guard is freed after the grace period, and its release 
   assert.match(errors, /was not released within the grace period/)
 })
 
+unix(scenario)('a turn that is reported within the grace period counts, without a warning', async (context) => {
+  const { ended } = run(
+    context.hosts,
+    `
+    import { once } from 'node:events'
+    const own = await connect(hosts, { gracePeriod: 3_600_000 })
+    const closed = once(process, 'SIGTERM').then(() => own.close())
+    const [turn, alive] = [await own.once('/job').begin(), setInterval(() => {}, 1000)]
+    process.kill(process.pid)
+    await client.mutex('/job/lock').acquire({ timeout: 500 }).catch(() => console.log('kept'))
+    await turn.succeed()
+    await closed
+    clearInterval(alive)`,
+  )
+  assert.deepEqual(await ended, endsWith('kept\n'))
+  assert.notEqual((await (await context.client()).once('/job').status()).lastSuccess, null)
+})
+
 scenario('without a signal, a close frees a guard at once', async ({ client, children }) => {
   const own = await client({ gracePeriod: 3_600_000 })
   const guard = await own.mutex('/lock').acquire()

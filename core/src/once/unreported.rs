@@ -22,10 +22,18 @@ impl Unreported {
         *self.0.lock() = Some(job.clone());
         let (this, mutex, supervisor) = (self.clone(), mutex.clone(), context.supervisor().clone());
         context.spawn(async move {
+            let ended = async {
+                let state = mutex.ended().await;
+                if state == HoldState::Lost(Loss::Resigned) {
+                    // The caller may still report within the grace period of a close.
+                    mutex.code_ended().await;
+                }
+                state
+            };
             let state = tokio::select! {
                 biased;
                 () = supervisor.close_requested() => HoldState::Released,
-                state = mutex.ended() => state,
+                state = ended => state,
             };
             let job = this.0.lock().take();
             // Leave out a lost lock, which has a warning of its own, and ends the turn before its caller can report.
