@@ -166,7 +166,7 @@ impl Overruns {
         tenure.end();
         let nodes = nodes_of(&guard);
         if chance(0.7) {
-            release(caller, &guard, &events).await;
+            release(caller, &guard, &events, is_bare).await;
         }
         drop(guard);
         // Another task may have taken the node over.
@@ -267,17 +267,20 @@ async fn keep_checking(guard: &Guard, owner: Option<u64>, interval: Millis) -> I
 }
 
 /// Checks rule 3.
-async fn release(caller: &Caller, guard: &Guard, events: &Events) {
+async fn release(caller: &Caller, guard: &Guard, events: &Events, is_bare: bool) {
     let (nodes, was_certain, began) = (nodes_of(guard), guard.peek_held(), world::now());
     let session = Period::since(caller, 0).nodes(guard.node())[0].owner;
     let (had_nodes, had_session) = (existing(caller, &nodes) == nodes.len(), has_session(session));
     let was_stopped = matches!(guard.peek_loss(), Ok(Some(Loss::Resigned)));
     let can_know = caller.is_calm_since(began) || caller.client.session_id().is_ok_and(|id| id != session);
+    // A host's clock may be fast.
+    let grace = caller.plan.grace_period() * 999 / 1000;
+    let is_freed_by_close = is_bare && caller.closed.get().is_some_and(|closed| began >= closed + grace);
     let outcome = caller.call_with("release", guard.release(), Patience::Unlimited).await;
     let reports_loss = matches!(&outcome, Some(Err(error)) if error.code() == ErrorCode::LockLost);
     value(outcome, &[ErrorCode::LockLost]);
     // Without a lease, a client cannot tell whether its session has expired just before the release or during it.
-    if was_certain || had_nodes && has_session(session) && !events.has_max_hold {
+    if was_certain || had_nodes && has_session(session) && !events.has_max_hold && !is_freed_by_close {
         check!(ReleaseInventsNoLoss, !reports_loss, "{}", guard.node());
     } else if !had_session && can_know && !events.was_watched && !caller.is_closing() {
         check!(ReleaseReportsAnUnseenLoss, reports_loss || was_stopped, "{}", guard.node());
