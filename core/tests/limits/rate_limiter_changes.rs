@@ -103,7 +103,11 @@ fn a_new_period_applies_at_once_and_a_large_call_stays_valid() {
     };
     assert!(check(1, 24 * HOUR, 1).allowed && !check(1, 24 * HOUR, 1).allowed);
     assert!(check(100, HOUR, 1).allowed);
-    assert!(!check(1, 24 * HOUR, 1).allowed && !check(100, HOUR, 1).allowed);
+    assert!(
+        !check(1, 24 * HOUR, 1).allowed && check(100, HOUR, 1).allowed,
+        "one late call with the old plan"
+    );
+    assert!(!check(1, 24 * HOUR, 1).allowed && !check(100, HOUR, 1).allowed, "both plans are in use");
     assert!(check(100, HOUR, 50).allowed);
 }
 

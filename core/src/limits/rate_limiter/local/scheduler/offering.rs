@@ -3,7 +3,7 @@
 //! The waiters of a client share its permits, so the offer must suit them all. It is the strictest among the limit of the last call
 //! and those of the callers that still wait.
 //!
-//! A new period applies at once, as when a user changes plans. But if the calls return to a period that they have left within
+//! A new period applies at once, as when a user changes plans. But if the calls keep returning to a period that they have left within
 //! [`OFFER_LIFETIME`], two handles are in use. Their limits then apply together, as those of two clients do.
 
 use std::ops::Range;
@@ -11,6 +11,9 @@ use std::ops::Range;
 use super::Scheduler;
 use crate::limits::rate_limiter::shared::{Limit, OFFER_LIFETIME, Offer, Reservations, Role};
 use crate::util::time::BootInstant;
+
+/// The returns from which handles count as alternating. One late call with a user's old plan causes two.
+const MIN_RETURNS: u8 = 3;
 
 /// The limits of the calls that had numbers of their own.
 #[derive(Clone, Debug, Default)]
@@ -21,8 +24,8 @@ pub(super) struct CallLimits {
     earlier: Vec<(Limit, Range<u64>)>,
     /// The limits with other periods that the calls have left lately, and when.
     left: Vec<(Limit, BootInstant)>,
-    /// Whether the last change of the period was a return to one of those.
-    has_returned: bool,
+    /// How many changes of the period in a row were returns to one of those.
+    returns: u8,
 }
 
 impl CallLimits {
@@ -60,12 +63,15 @@ impl Scheduler {
         }
         calls.left.retain(|(_, since)| since.until(now()) < OFFER_LIFETIME);
         if last.given_per() != limit.given_per() {
-            calls.has_returned =
+            let is_return =
                 calls.left.extract_if(.., |(left, _)| left.given_per() == limit.given_per()).count() > 0;
+            calls.returns = if is_return { calls.returns.saturating_add(1) } else { 0 };
             calls.left.push((last, now()));
         }
         // A call that exceeds the burst of another handle could never be granted under both limits.
-        calls.has_returned &= calls.left.iter().all(|(left, _)| permits <= left.burst);
+        if calls.left.iter().any(|(left, _)| permits > left.burst) {
+            calls.returns = 0;
+        }
     }
 
     /// Adapts the offer to the calls. A change of the limit counts as made `now`.
@@ -75,8 +81,8 @@ impl Scheduler {
             let first = self.waiters.partition_point(|waiter| waiter.ticket < tickets.start);
             self.waiters.get(first).is_some_and(|waiter| tickets.contains(&waiter.ticket))
         });
-        let CallLimits { earlier, left, has_returned, .. } = &self.call_limits;
-        let in_use = left.iter().filter(|_| *has_returned).map(|(limit, _)| *limit);
+        let CallLimits { earlier, left, returns, .. } = &self.call_limits;
+        let in_use = left.iter().filter(|_| *returns >= MIN_RETURNS).map(|(limit, _)| *limit);
         let limit = earlier.iter().map(|(limit, _)| *limit).chain(in_use).fold(last, Limit::stricter);
         let before = self.offer().map(|offer| offer.limit);
         if before == Some(limit) {
