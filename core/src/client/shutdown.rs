@@ -26,6 +26,7 @@ use crate::locks::held::acquirer::Closer;
 use crate::locks::{current_scopes, thread_owner};
 use crate::op::Op;
 use crate::runtime::{Runtime, callback};
+use crate::util::stderr;
 use crate::util::time::Instant;
 use crate::work::running::{EXIT_DELAY, Function, Kind, Running};
 
@@ -189,4 +190,5 @@ fn on_process_exit() {
         EXIT.store(Some(Arc::new(Exit { thread: thread_owner(), running, until })));
     }
     close_at_exit(Some(clients));
+    stderr::print_deferred();
 }

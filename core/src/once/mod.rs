@@ -313,8 +313,8 @@ fn bounded(deadline: Deadline, context: &Context) -> Deadline {
 }
 
 /// Warns of a mistake in the caller's program. The line also goes to stderr, because the log is off by default.
-fn warn(job: &ZnodePath, message: String) {
+fn warn(job: &ZnodePath, message: &str) {
     tracing::warn!(job = job.as_str(), "{message}");
-    let lock = job.join(LOCK);
-    callback::dispatch(move || stderr::print(lock.as_str(), &message));
+    stderr::defer(job.join(LOCK).as_str(), message);
+    callback::dispatch(stderr::print_deferred);
 }

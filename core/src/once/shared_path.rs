@@ -88,7 +88,7 @@ pub(super) fn warn(job: &ZnodePath, rule: &Recurrence, last: &Record) {
         rule.describe().unwrap_or_default(),
         last.by
     );
-    super::warn(job, message);
+    super::warn(job, &message);
 }
 
 #[cfg(test)]

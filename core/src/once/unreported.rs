@@ -40,7 +40,7 @@ impl Unreported {
             if let (Some(job), HoldState::Released | HoldState::Lost(Loss::Resigned)) = (job, state) {
                 let message = "a job's turn has ended without a report, so the run has failed and other hosts may repeat it; \
                                after the work, call the turn's succeed(), or in Python do the work inside \"with turn:\"";
-                super::warn(&job, message.to_owned());
+                super::warn(&job, message);
             }
         });
     }

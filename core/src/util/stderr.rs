@@ -2,7 +2,10 @@
 //! by default.
 
 use std::io::Write;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+
+use arc_swap::ArcSwapOption;
 
 static IS_LOG_SHOWN: AtomicBool = AtomicBool::new(false);
 
@@ -17,6 +20,31 @@ pub(crate) fn print(node: &str, message: &str) {
         // Unlike eprintln!, this does not panic if the stream is closed.
         drop(std::io::stderr().write_all(format!("zkcoord: lock {node}: {message}\n").as_bytes()));
     }
+}
+
+/// The node and the message of each line that is still to be printed.
+static DEFERRED: ArcSwapOption<Vec<(String, String)>> = ArcSwapOption::const_empty();
+
+/// Queues a line for [`print_deferred`]. The exit of the process calls that too, whereas it drops pending callbacks.
+pub(crate) fn defer(node: &str, message: &str) {
+    DEFERRED.rcu(|lines| {
+        let earlier = lines.iter().flat_map(|lines| lines.iter().cloned());
+        Some(Arc::new(earlier.chain([(node.to_owned(), message.to_owned())]).collect()))
+    });
+}
+
+/// Prints the queued lines. They leave the queue only afterwards, so that an exit waits for another thread that is printing them.
+pub(crate) fn print_deferred() {
+    if DEFERRED.load().is_none() {
+        return;
+    }
+    let _printing = std::io::stderr().lock();
+    let Some(printed) = DEFERRED.load_full() else { return };
+    printed.iter().for_each(|(node, message)| print(node, message));
+    DEFERRED.rcu(|lines| {
+        let rest = lines.as_ref()?.get(printed.len()..)?;
+        (!rest.is_empty()).then(|| Arc::new(rest.to_vec()))
+    });
 }
 
 /// A warning that is printed only once in each process. A child of fork() is another process.
