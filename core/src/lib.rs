@@ -81,7 +81,7 @@ mod values;
 mod work;
 
 #[doc(hidden)]
-pub use binding::{Closer, LossHandler, drain_at_exit, hold_back_at_exit, rely_on_log, shutdown_as};
+pub use binding::{Closer, LossHandler, Origin, drain_at_exit, hold_back_at_exit, rely_on_log, shutdown_as};
 pub use client::{Access, Client, ClientBuilder, WeakClient, close_all, close_at_exit, shutdown};
 pub use counters::{
     Counter, CounterFormat, CounterWatch, StripedCounter, UniqueNumbers, Versioned, WindowCounter,

@@ -41,6 +41,10 @@
 //! | `start_block` | a block, or a callback that stands for one | reports a loss, and waits for the grace period at most | by `entered_by`: does not wait; the node stays until the block ends |
 //! | `start_function` | a decorated function, which gets no guard | the same, but reports the loss only if it `can_stop` | returns; the session ends with the function |
 //!
+//! # Origins
+//! `zkcoord why` shows where a hold comes from. Call `Origin::announce` just before an acquire, a job or a block starts, on that thread,
+//! and `note_dropped` if garbage collection finds a guard that was not released.
+//!
 //! # Loops and jobs
 //! For a leader, a shard or a served job, `RunLoop::next` is step 1, `Work::start` step 2, and `Work::complete` step 6. Create the loop
 //! `within` the enclosing ids, and do as each `Verdict` says (`work/mod.rs`). **Describe a failure with the unchanged messages of all
@@ -72,10 +76,12 @@
 mod calls;
 mod command_line;
 mod guard;
+mod why;
 
 #[cfg(feature = "testing")]
 pub use crate::client::expiry::before_expiry;
 pub use crate::client::{drain_at_exit, hold_back_at_exit, shutdown_as};
 pub use crate::locks::LossHandler;
 pub use crate::locks::held::acquirer::Closer;
+pub use crate::locks::why::Origin;
 pub use crate::util::stderr::rely_on_log;

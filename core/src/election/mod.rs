@@ -160,6 +160,7 @@ impl Election {
     /// }
     /// # Ok(()) }
     /// ```
+    #[track_caller]
     pub fn campaign(&self) -> Op<Guard> {
         Op::attempt(|| {
             // Create the acquire outside the task, so that its span has the caller's span as its parent.
@@ -172,6 +173,7 @@ impl Election {
                 Ok(guard)
             }))
         })
+        .recorded(&self.context, self.mutex.wanted(), |guard| Some(guard))
     }
 
     /// Returns whether this client certainly leads at this moment, by this handle or a clone of it. Costs no round trip.

@@ -15,6 +15,7 @@
 //! | `labels.rs` | the identity of a lock |
 //! | `guard/` | the public guard of a held lock |
 //! | `held/` | a held node, and the holds that guards have on it |
+//! | `why/`, `recorded.rs` | the origins of holds and waits, and a holder's answer to `zkcoord why` |
 
 pub(crate) mod acquire;
 pub(crate) mod guard;
@@ -26,6 +27,7 @@ pub(crate) mod mutex;
 pub(crate) mod owned_attempt;
 pub(crate) mod owner;
 pub(crate) mod queue;
+mod recorded;
 pub(crate) mod reentrant_mutex;
 pub(crate) mod rw_lock;
 mod scope;
@@ -33,6 +35,7 @@ pub(crate) mod semaphore;
 mod standing;
 pub(crate) mod succession;
 pub(crate) mod wait_reason;
+pub(crate) mod why;
 
 pub use guard::{Guard, LossHandler};
 pub use multi_mutex::MultiMutex;

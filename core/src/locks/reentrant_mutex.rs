@@ -141,8 +141,12 @@ impl ReentrantMutex {
     ///     Ok(())
     /// }
     /// ```
+    #[track_caller]
     pub fn acquire(&self) -> Op<Guard> {
-        Op::attempt(|| Ok(self.owned()?.acquire()))
+        match self.owned() {
+            Ok(mutex) => mutex.acquire(),
+            Err(error) => Op::failed(error),
+        }
     }
 
     /// Acquires the lock if it is free or the owner holds it. Returns `None` otherwise.
@@ -163,8 +167,12 @@ impl ReentrantMutex {
     /// }
     /// # Ok(()) }
     /// ```
+    #[track_caller]
     pub fn try_acquire(&self) -> Op<Option<Guard>> {
-        Op::attempt(|| Ok(self.owned()?.try_acquire()))
+        match self.owned() {
+            Ok(mutex) => mutex.try_acquire(),
+            Err(error) => Op::failed(error),
+        }
     }
 
     /// Lists the holder and the waiters of the lock. See [`Mutex::inspect`].

@@ -60,6 +60,7 @@ use crate::locks::Mutex;
 use crate::locks::acquire::TRY_TIMEOUT_DIVISOR;
 use crate::locks::held::acquirer::Acquirer;
 use crate::locks::owner::role::Role;
+use crate::locks::why::Wanted;
 use crate::metrics::labels::Run;
 use crate::metrics::{Instruments, Kind};
 use crate::op::{Deadline, Op};
@@ -202,6 +203,7 @@ impl Once {
     /// }
     /// # Ok(()) }
     /// ```
+    #[track_caller]
     pub fn begin(&self) -> Op<Result<OnceRun, Skip>> {
         self.ask(false)
     }
@@ -217,6 +219,7 @@ impl Once {
         self.every.is_some() || self.schedule.is_some()
     }
 
+    #[track_caller]
     fn ask(&self, must_be_done: bool) -> Op<Result<OnceRun, Skip>> {
         Op::attempt(|| {
             let (nodes, policy) = self.nodes()?;
@@ -262,6 +265,11 @@ impl Once {
                 }
             }))
         })
+        .recorded(
+            &self.context,
+            self.path.as_ref().ok().map(|path| Wanted::lock(path.join(LOCK))),
+            |turn| Some(turn.as_ref().ok()?.guard()),
+        )
     }
 
     /// Returns the past and the next run of the job, and changes nothing. If this handle has neither a period nor a schedule, that of

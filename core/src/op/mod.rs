@@ -7,6 +7,7 @@ pub(crate) mod deadline;
 mod outcome;
 mod report;
 mod timed;
+mod tracker;
 
 use std::fmt;
 use std::future::Future;
@@ -31,6 +32,8 @@ pub(crate) use deadline::{Deadline, Retry};
 use outcome::ObserverFn;
 pub use outcome::Outcome;
 use report::report;
+use tracker::Tracked;
+pub(crate) use tracker::Tracker;
 
 /// A pending operation. Await it on any executor, [`wait`](Op::wait) for it on a thread, or
 /// [pass a callback](Op::on_done).
@@ -57,6 +60,7 @@ pub struct Op<T> {
     stage: Stage<T>,
     observer: Option<Observer<T>>,
     count: Option<(Arc<Instruments>, Count<T>)>,
+    tracked: Option<Tracked<T>>,
 }
 
 /// Counts an outcome in the metrics.
@@ -133,12 +137,26 @@ impl<T: Send + 'static> Op<T> {
         start: impl FnOnce(Deadline, CallOptions) -> Result<Work<T>> + Send + 'static,
     ) -> Op<T> {
         let stage = Stage::Ready(Box::new(start));
-        Op { runtime: Some(runtime.clone()), timeout: None, stage, observer: None, count: None }
+        Op {
+            runtime: Some(runtime.clone()),
+            timeout: None,
+            stage,
+            observer: None,
+            count: None,
+            tracked: None,
+        }
     }
 
     /// Returns an operation that fails with `error`.
     pub(crate) fn failed(error: Error) -> Op<T> {
-        Op { runtime: None, timeout: None, stage: Stage::Failed(error), observer: None, count: None }
+        Op {
+            runtime: None,
+            timeout: None,
+            stage: Stage::Failed(error),
+            observer: None,
+            count: None,
+            tracked: None,
+        }
     }
 
     /// Returns the operation made by `make`, or one that fails with its error.
@@ -208,12 +226,20 @@ impl<T: Send + 'static> Op<T> {
 
     /// Starts the operation, unless that has been done.
     fn start(&mut self, site: PollSite) {
+        self.start_as(site, false);
+    }
+
+    /// `is_blocking` tells whether the calling thread waits for the operation.
+    fn start_as(&mut self, site: PollSite, is_blocking: bool) {
         self.stage = match std::mem::replace(&mut self.stage, Stage::Done) {
             Stage::Ready(start) => {
                 if let Some(observer) = &mut self.observer {
                     observer.started = Some(Instant::now());
                 }
                 match start_deadline(self.runtime.as_ref(), self.timeout)
+                    .inspect(|deadline| {
+                        self.tracked.iter_mut().for_each(|(it, _)| it.start(*deadline, is_blocking))
+                    })
                     .and_then(|deadline| start(deadline, None))
                 {
                     Ok(work) => Stage::Running(ProcessBound::new(self.spawn_if_needed(work, site))),
@@ -264,6 +290,11 @@ impl<T: Send + 'static> Op<T> {
             && error.is_outage()
         {
             runtime.note_outage_error(error);
+        }
+        if let Some((tracker, value_of)) = self.tracked.take()
+            && let Some(value) = outcome.as_ref().ok().and_then(value_of)
+        {
+            tracker.succeed(value);
         }
         if let Some((instruments, count)) = self.count.take() {
             count(&instruments, &outcome);
@@ -320,6 +351,7 @@ impl<T: Send + 'static> Op<T> {
     }
 
     fn wait_until(&mut self, until: Option<Instant>) -> Option<Result<T>> {
+        self.start_as(PollSite::OwnTask, true);
         // Poll once before blocking, because many operations complete at once.
         if let Poll::Ready(outcome) = self.poll_result(&mut Context::from_waker(Waker::noop())) {
             return Some(outcome);

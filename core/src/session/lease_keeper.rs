@@ -91,6 +91,9 @@ pub(crate) trait TrackedNode: Any + fmt::Debug + Send + Sync {
 
     /// Notes that another client asks for the lock.
     fn request_revoke(&self);
+
+    /// Notes the version at which the node was read. A new one means that another client may have asked a question.
+    fn note_version(&self, version: i32);
 }
 
 /// The held nodes and the waiters of one session.
@@ -405,6 +408,15 @@ pub(crate) async fn watch_held_node(tracked: Arc<dyn TrackedNode>, mut watch: Op
     }
 }
 
+/// Begins to watch a node that was lost before it was old enough, if it then stays for its code. Never finishes.
+pub(crate) async fn watch_kept_node(tracked: Arc<dyn TrackedNode>) {
+    tokio::time::sleep(WATCH_AFTER).await;
+    if tracked.begin_watch() {
+        spawn(watch_held_node(tracked, None));
+    }
+    std::future::pending().await
+}
+
 /// Sets a watch on a held node. Returns the event instead if the node is already gone or the link ends, and `None` if the node
 /// cannot be watched.
 async fn set_watch(tracked: &dyn TrackedNode) -> Option<Result<Watch, WatchEvent>> {
@@ -412,11 +424,12 @@ async fn set_watch(tracked: &dyn TrackedNode) -> Option<Result<Watch, WatchEvent
     let turn = session.watch_permit().await;
     // Wait until the server has caught up, because a server that does not know the node yet would report it as deleted.
     let link = session.caught_up_link().await.ok()?;
-    let watched = link.watch(tracked.node()).await;
+    let watched = link.watch_entry(tracked.node()).await;
     drop(turn);
     match watched {
-        Ok((data, watch)) => {
-            if REVOCATIONS.contains(&data.as_slice()) {
+        Ok((entry, watch)) => {
+            tracked.note_version(entry.version);
+            if REVOCATIONS.contains(&entry.data.as_slice()) {
                 tracked.request_revoke();
             }
             Some(Ok(watch))

@@ -197,6 +197,7 @@ impl Work {
         let Some(mut call) = slot.lock().take() else { return false };
         // Subscribe before the check, so that a loop that is ending either waits for this function or refuses it.
         let active = call.control.active.subscribe();
+        call.hold.note_block(scope);
         match Function::new(Kind::Work, &call.hold, scope, true).register(&call.context) {
             Ok(registration)
                 if !call.should_stop() && call.context.shared::<Running>().check_open().is_ok() =>

@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 
 use super::state::{Event, Phase};
 use super::{HeldNode, HoldState};
-use crate::session::{Loss, Waiting};
+use crate::session::{Loss, Waiting, watch_kept_node};
 use crate::util::time::Instant;
 
 impl HeldNode {
@@ -60,6 +60,14 @@ impl HeldNode {
 
     /// Waits until the lost node may be deleted.
     pub(super) async fn until_deletable(self: Arc<HeldNode>) {
+        tokio::select! {
+            biased;
+            () = self.clone().stays_for_code() => {}
+            () = watch_kept_node(self) => {}
+        }
+    }
+
+    async fn stays_for_code(self: Arc<HeldNode>) {
         if timeout(self.session.lease_margin(), self.retention_ended()).await.is_err() {
             self.warn_of_retention();
             self.retention_ended().await;

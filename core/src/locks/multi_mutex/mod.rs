@@ -7,6 +7,7 @@ mod speculation;
 
 use std::fmt;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use uuid::Uuid;
 
@@ -18,6 +19,7 @@ use crate::locks::held::acquirer::Acquirer;
 use crate::locks::labels::{Labels, keep_error};
 use crate::locks::owner::role::Requester;
 use crate::locks::queue::node_name::{self, Scheme};
+use crate::locks::why::Wanted;
 use crate::metrics::Kind;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
@@ -183,7 +185,9 @@ impl MultiMutex {
     /// guard.create("/transfers/1", "7 to 12").await?; // only if both locks are still held
     /// # Ok(()) }
     /// ```
+    #[track_caller]
     pub fn acquire(&self) -> Op<Guard> {
+        let waits_at = Arc::default();
         Op::attempt(|| {
             let (context, paths) = self.parts()?;
             self.check_size(context, paths)?;
@@ -191,9 +195,10 @@ impl MultiMutex {
                 context,
                 Call::new(&self.meters, &PathList(paths)),
                 Some(Acquirer::current()),
-                self.attempt(context, paths),
+                self.attempt(context, paths, &waits_at),
             ))
         })
+        .recorded(&self.context, self.wanted(&waits_at), |guard| Some(guard))
     }
 
     /// Acquires all the locks if all are free. Returns `None` if one is not. Up to eight paths take a round trip each, so that one
@@ -214,7 +219,9 @@ impl MultiMutex {
     /// }
     /// # Ok(()) }
     /// ```
+    #[track_caller]
     pub fn try_acquire(&self) -> Op<Option<Guard>> {
+        let waits_at = Arc::default();
         Op::attempt(|| {
             let (context, paths) = self.parts()?;
             self.check_size(context, paths)?;
@@ -222,9 +229,10 @@ impl MultiMutex {
                 context,
                 Call::new(&self.meters, &PathList(paths)),
                 Some(Acquirer::current()),
-                self.attempt(context, paths),
+                self.attempt(context, paths, &waits_at),
             ))
         })
+        .recorded(&self.context, self.wanted(&waits_at), |guard| Some(guard.as_ref()?))
     }
 
     /// Returns how long this handle and its clones waited for the locks and held them. Costs no round trip.
@@ -260,11 +268,23 @@ impl MultiMutex {
         &self,
         context: &Arc<Context>,
         paths: &[ZnodePath],
+        waits_at: &Arc<AtomicUsize>,
     ) -> impl FnOnce(Retry, CallOptions) -> MultiLockAttempt + use<> {
         let (scheme, requester, identity) = (self.scheme, self.requester, self.labels.identity(context));
-        let request =
-            Request { context: context.clone(), paths: paths.to_vec(), scheme, identity, requester };
+        let request = Request {
+            context: context.clone(),
+            paths: paths.to_vec(),
+            scheme,
+            identity,
+            requester,
+            waits_at: waits_at.clone(),
+        };
         move |retry, options| MultiLockAttempt::new(request, retry, options)
+    }
+
+    fn wanted(&self, waits_at: &Arc<AtomicUsize>) -> Option<Wanted> {
+        let paths = self.paths.as_deref().ok()?;
+        Some(Wanted { paths: paths.into(), waits_at: Some(waits_at.clone()), permits: (1, 1), warns: true })
     }
 
     fn parts(&self) -> Result<(&Arc<Context>, &[ZnodePath])> {

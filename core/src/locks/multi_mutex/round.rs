@@ -39,14 +39,14 @@ pub(super) struct Round {
 
 impl Round {
     /// Acquires the locks at `paths` up to the first for which it has to wait, and adds their guards to `acquired` in that order.
-    /// Returns `false` if a try finds one of them taken. `on_wait` runs whenever an attempt has to wait.
+    /// Returns `false` if a try finds one of them taken. `on_wait` gets the index of an attempt that has to wait.
     pub(super) async fn run(
         &mut self,
         paths: &[ZnodePath],
         attempt_at: impl Fn(&ZnodePath) -> OwnedLockAttempt,
         options: &CallOptions,
         acquired: &mut Vec<Guard>,
-        mut on_wait: impl FnMut(),
+        mut on_wait: impl FnMut(usize),
     ) -> Result<bool> {
         let (sender, mut events) = mpsc::unbounded_channel();
         let first_waiting = Arc::new(AtomicUsize::new(usize::MAX));
@@ -79,7 +79,7 @@ impl Round {
                     None => match events.recv().await {
                         Some(Event::MustWait(index)) => {
                             self.slots.truncate(index + 1);
-                            on_wait();
+                            on_wait(self.slots.len() - 1);
                         }
                         Some(Event::Ended(index, outcome)) if index < self.slots.len() => {
                             self.slots[index].outcome = Some(outcome);

@@ -15,6 +15,7 @@ use crate::locks::guard::Guard;
 use crate::locks::held::acquirer::Acquirer;
 use crate::locks::labels::{Labels, keep_error};
 use crate::locks::queue::inspect::Queue;
+use crate::locks::why::Wanted;
 use crate::metrics::Kind;
 use crate::op::{CallOptions, Op, Retry};
 use crate::path::ZnodePath;
@@ -131,6 +132,7 @@ impl Semaphore {
     /// assert_eq!(two.tokens()?.len(), 2);
     /// # Ok(()) }
     /// ```
+    #[track_caller]
     pub fn acquire(&self, permits: usize) -> Op<Guard> {
         Op::attempt(|| {
             let (context, path) = self.parts(permits)?;
@@ -141,6 +143,7 @@ impl Semaphore {
                 self.attempt(context, path, permits),
             ))
         })
+        .recorded(&self.context, self.wanted(permits), |guard| Some(guard))
     }
 
     /// Acquires `permits` of them if they are free and no other caller waits for permits. Returns `None` otherwise. Callers that
@@ -162,6 +165,7 @@ impl Semaphore {
     /// }
     /// # Ok(()) }
     /// ```
+    #[track_caller]
     pub fn try_acquire(&self, permits: usize) -> Op<Option<Guard>> {
         Op::attempt(|| {
             let (context, path) = self.parts(permits)?;
@@ -172,6 +176,7 @@ impl Semaphore {
                 self.attempt(context, path, permits),
             ))
         })
+        .recorded(&self.context, self.wanted(permits), |guard| Some(guard.as_ref()?))
     }
 
     /// Reads the holders of permits, one entry for each permit, and after them the callers that wait. A warning tells if the
@@ -188,7 +193,7 @@ impl Semaphore {
     /// # async fn example(client: zkcoord::Client) -> zkcoord::Result<()> {
     /// let queue = client.semaphore("/limits/downloads", 10).inspect().await?;
     /// for holder in queue.iter().filter(|contender| contender.is_holder) {
-    ///     println!("a permit is held by {} since {:?}", holder.identity, holder.waiting_since);
+    ///     println!("a permit is held by {}, queued at {:?}", holder.identity, holder.waiting_since);
     /// }
     /// # Ok(()) }
     /// ```
@@ -212,6 +217,10 @@ impl Semaphore {
     /// ```
     pub fn stats(&self) -> WaitStats {
         self.meters.stats()
+    }
+
+    fn wanted(&self, permits: usize) -> Option<Wanted> {
+        Some(Wanted { permits: (permits, self.permits), ..Wanted::lock(self.path.clone().ok()?) })
     }
 
     fn attempt(

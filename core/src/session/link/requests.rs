@@ -16,7 +16,8 @@ use super::exchange::{Exchange, Kind};
 use super::unlistable::is_unlistable;
 use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS, MAX_REQUEST, MISSING_PATH};
 use crate::session::protocol::{
-    Created, Entry, Fault, Found, MultiFault, NodeAcl, NodeMode, Read, Refusal, Watch, Write, Written,
+    AclEntry, Created, Entry, Fault, Found, MultiFault, NodeAcl, NodeMode, Read, Refusal, Watch, Write,
+    Written,
 };
 use crate::session::wire::{self, Client};
 
@@ -67,6 +68,17 @@ impl Link {
             self.ephemerals.note_created(&created.path);
         }
         Ok(created)
+    }
+
+    /// Creates an empty ephemeral node with this ACL, instead of the client's.
+    pub(crate) async fn create_ephemeral_with(&self, path: &str, acl: &[AclEntry]) -> Result<(), Fault> {
+        let needs =
+            self.ephemerals.reserve(&[Write::Create { path, data: b"", mode: NodeMode::Ephemeral }])?;
+        let request = self
+            .request(Kind::Write, async |client: Arc<Client>| client.create_ephemeral_with(path, acl).await);
+        request.await.inspect_err(|fault| self.ephemerals.note_failed(&needs, fault))?;
+        self.ephemerals.note_created(path);
+        Ok(())
     }
 
     pub(crate) async fn delete(&self, path: &str) -> Result<(), Fault> {

@@ -10,8 +10,8 @@ use super::convert::{acl_entries, create_mode, found, notification};
 use super::error::Error;
 use crate::runtime::OwnedTask;
 use crate::session::protocol::{
-    Acl, Children, Created, Entry, Fault, Found, LinkEnd, MultiFault, NodeAcl, NodeMode, Notification, Read,
-    Write, Written,
+    Acl, AclEntry, Children, Created, Entry, Fault, Found, LinkEnd, MultiFault, NodeAcl, NodeMode,
+    Notification, Read, Write, Written,
 };
 
 /// The id and the password of a session, with which another connection can resume it.
@@ -88,6 +88,13 @@ impl Client {
     ) -> impl Future<Output = Result<(), Error>> {
         let options = create_mode(mode).with_acls(zk::Acls::anyone_all());
         self.zk.create(path, b"", &options).map_ok(drop).map_err(Error::from)
+    }
+
+    /// Creates an empty ephemeral node with this ACL.
+    pub(crate) async fn create_ephemeral_with(&self, path: &str, acl: &[AclEntry]) -> Result<(), Error> {
+        let entries: Vec<_> = acl.iter().map(zk::Acl::from).collect();
+        let options = create_mode(NodeMode::Ephemeral).with_acls(zk::Acls::new(&entries));
+        Ok(self.zk.create(path, b"", &options).await.map(drop)?)
     }
 
     /// Creates a persistent node and the missing nodes above it.

@@ -50,13 +50,27 @@ pub(super) fn notification(watcher: zk::OneshotWatcher) -> Notification {
     }))
 }
 
+/// The permissions in the order of their bits.
+const PERMISSIONS: [zk::Permission; 5] = {
+    use zk::Permission;
+    [Permission::READ, Permission::WRITE, Permission::CREATE, Permission::DELETE, Permission::ADMIN]
+};
+
+impl From<&AclEntry> for zk::Acl {
+    fn from(entry: &AclEntry) -> zk::Acl {
+        let granted = PERMISSIONS.into_iter().zip(0..).filter(|(_, bit)| entry.permissions >> bit & 1 == 1);
+        let permission = granted.fold(zk::Permission::NONE, |all, (one, _)| all | one);
+        zk::Acl::new(permission, zk::AuthId::new(&entry.scheme, &entry.id))
+    }
+}
+
 impl From<&zk::Acl> for AclEntry {
     fn from(acl: &zk::Acl) -> AclEntry {
-        use zk::Permission;
-        let bits =
-            [Permission::READ, Permission::WRITE, Permission::CREATE, Permission::DELETE, Permission::ADMIN];
-        let permissions =
-            bits.into_iter().zip(0..).map(|(one, bit)| i32::from(acl.permission().has(one)) << bit).sum();
+        let permissions = PERMISSIONS
+            .into_iter()
+            .zip(0..)
+            .map(|(one, bit)| i32::from(acl.permission().has(one)) << bit)
+            .sum();
         AclEntry { permissions, scheme: acl.scheme().to_owned(), id: acl.id().to_owned() }
     }
 }

@@ -94,6 +94,8 @@ checks! {
     // paid_api.rs
     RealCostKeepsTheLimit, NothingIsGrantedInAPause, ReservationSettlesOnce, SettlingFreesTheRest, ExcessCounts,
     PausesCostNoPermits,
+    // questions.rs
+    HolderAnswers,
     // queues.rs
     ContenderExists, ContenderHasItsRole, QueueIsComplete, QueueIsInOrder, HolderIsNamed,
     // rate_limiter.rs

@@ -28,6 +28,7 @@ mod overruns;
 mod owners;
 mod paid_api;
 mod permits;
+mod questions;
 mod queues;
 mod rate_limiter;
 mod rates;
@@ -97,6 +98,7 @@ const ALL: &[Choice] = &[
     ("multi-mutex", |plan| Arc::new(locks::Locks::new(locks::Recipe::Several, plan))),
     ("election", |plan| Arc::new(locks::Locks::new(locks::Recipe::Election, plan))),
     ("owners", |plan| Arc::new(owners::Owners::new(plan))),
+    ("questions", |plan| Arc::new(questions::Questions::new(plan))),
     ("call-order", |plan| Arc::new(call_order::Batches::new(plan))),
     ("untold", |_| Arc::new(untold::Untold::new())),
     ("overruns", |plan| Arc::new(overruns::Overruns::new(plan))),

@@ -1,0 +1,40 @@
+//! What a held node and its holds contribute to the answer for `zkcoord why`.
+
+use std::sync::Arc;
+
+use super::hold::Hold;
+use super::{HeldNode, HoldState};
+use crate::locks::why::answer::Asked;
+use crate::locks::why::{Call, Origin, Registration, Site};
+
+impl HeldNode {
+    /// Answers if the node has been written since it was last read, because that is how another client asks.
+    pub(super) fn answer_if_written(&self, version: i32) {
+        if std::mem::replace(&mut self.state.lock().version, version) == version {
+            return;
+        }
+        let state = match self.state() {
+            HoldState::Lost(_) if self.is_resigning() => "stopping",
+            HoldState::Lost(_) => "lost",
+            HoldState::Held | HoldState::Released => "held",
+        };
+        let (session, node, holds) = (self.session.clone(), self.node.clone(), self.holds());
+        let holders = holds.iter().filter_map(|hold| hold.call()).collect();
+        Asked { session, node, since: self.since, state, has_guards: !holds.is_empty(), holders }.answer();
+    }
+}
+
+impl Hold {
+    /// Returns the call that has got this hold. If one recipe acquires through another, that is the outer call.
+    pub(crate) fn call(&self) -> Option<Arc<Call>> {
+        self.last_attached(|registration: &Arc<Registration>| registration.call.clone())
+    }
+
+    /// Records that the block or function with the id `scope` starts under this hold, on this thread.
+    pub(crate) fn note_block(&self, scope: u64) {
+        let origin = Origin::take(Site::Text(String::new()), true);
+        if let Some(call) = self.call() {
+            call.note_block(scope, origin);
+        }
+    }
+}

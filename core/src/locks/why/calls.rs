@@ -1,0 +1,190 @@
+//! The table of this process's acquires, from their start until they fail or their guards are released. It spans all clients, because
+//! a thread may hold a lock of one client while it waits for that of another.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::AtomicUsize;
+use std::sync::{Arc, Weak};
+
+use parking_lot::Mutex;
+
+use super::origin::Origin;
+use super::own_waits;
+use crate::context::Context;
+use crate::op::Deadline;
+use crate::path::ZnodePath;
+use crate::runtime::Process;
+use crate::util::few::Few;
+use crate::util::time::Instant;
+
+/// What an acquire asks for.
+#[derive(Debug)]
+pub(crate) struct Wanted {
+    pub(crate) paths: Few<ZnodePath>,
+    /// For a multi-mutex, the index of the path at which it last had to wait. It has the locks before that one.
+    pub(crate) waits_at: Option<Arc<AtomicUsize>>,
+    /// The permits that it wants, of how many. A lock counts as one of one.
+    pub(crate) permits: (usize, usize),
+    /// `false` if the recipe itself warns of a wait for the caller's own hold.
+    pub(crate) warns: bool,
+}
+
+impl Wanted {
+    pub(crate) fn lock(path: ZnodePath) -> Wanted {
+        Wanted { paths: [path].into(), waits_at: None, permits: (1, 1), warns: true }
+    }
+}
+
+/// An acquire that waits, or whose guard has not been released.
+#[derive(Debug)]
+pub(crate) struct Call {
+    pub(super) origin: Origin,
+    pub(super) wanted: Wanted,
+    pub(super) context: Weak<Context>,
+    pub(super) started: Instant,
+    pub(super) deadline: Deadline,
+    pub(super) state: Mutex<State>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    pub(super) granted: Option<Instant>,
+    /// The id and the origin of the block or function that runs under the guard.
+    pub(super) block: Option<(u64, Origin)>,
+    /// `true` if the program has dropped the guard without a release.
+    pub(super) is_dropped: bool,
+    /// `true` once `own_waits.rs` has looked at the wait.
+    pub(super) is_examined: bool,
+}
+
+impl Call {
+    pub(super) fn is_waiting(&self) -> bool {
+        self.state.lock().granted.is_none()
+    }
+
+    /// Returns the place of the acquire, or an empty text. A loop acquires in zkcoord's own code, so its function stands for it.
+    pub(crate) fn site(&self) -> String {
+        let of_block = || self.state.lock().block.as_ref().map(|(_, origin)| origin.site.to_string());
+        Some(self.origin.site.to_string())
+            .filter(|site| !site.is_empty())
+            .or_else(of_block)
+            .unwrap_or_default()
+    }
+
+    pub(crate) fn note_granted(&self) {
+        self.state.lock().granted = Some(Instant::now());
+    }
+
+    /// Records that the block or function with the id `scope` starts under the guard.
+    pub(crate) fn note_block(&self, scope: u64, origin: Origin) {
+        self.state.lock().block.get_or_insert((scope, origin));
+    }
+
+    /// Returns the thread or task of the block, if a binding has named it or a loop has made the acquire. Otherwise that of the acquire.
+    pub(super) fn runner_name(&self) -> Arc<str> {
+        let state = self.state.lock();
+        let block = state.block.as_ref().map(|(_, block)| block);
+        block
+            .filter(|block| block.thread.is_some() || self.origin.site.to_string().is_empty())
+            .unwrap_or(&self.origin)
+            .name
+            .clone()
+    }
+
+    pub(crate) fn note_dropped(&self) {
+        self.state.lock().is_dropped = true;
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Table {
+    process: Process,
+    pub(super) entries: Mutex<Entries>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Entries {
+    /// The calls, in the order of their starts.
+    pub(super) calls: BTreeMap<u64, Arc<Call>>,
+    last_key: u64,
+    /// `true` while the task of `own_waits.rs` runs.
+    pub(super) has_task: bool,
+    /// The places whose waits have been warned of.
+    pub(super) warned: BTreeSet<String>,
+}
+
+impl Table {
+    /// Returns the table of this process. A child of fork() gets a new one, because it may inherit the mutex in the locked state.
+    #[cfg(not(any(simulation, threads)))]
+    pub(super) fn get() -> Arc<Table> {
+        static TABLE: arc_swap::ArcSwapOption<Table> = arc_swap::ArcSwapOption::const_empty();
+        loop {
+            let table = TABLE.load();
+            if let Some(table) = table.as_ref().filter(|table| table.process.is_current()) {
+                return table.clone();
+            }
+            // Leak the parent's table, whose calls must not be dropped here.
+            std::mem::forget(Option::clone(&table));
+            TABLE.compare_and_swap(&table, Some(Arc::new(Table::new())));
+        }
+    }
+
+    /// Returns a new table, because the hosts and runs of a simulation share one process.
+    #[cfg(any(simulation, threads))]
+    pub(super) fn get() -> Arc<Table> {
+        Arc::new(Table::new())
+    }
+
+    fn new() -> Table {
+        Table { process: Process::current(), entries: Mutex::default() }
+    }
+
+    pub(super) fn calls(&self) -> Vec<Arc<Call>> {
+        self.entries.lock().calls.values().cloned().collect()
+    }
+}
+
+/// Keeps a call in the table until it is dropped.
+pub(crate) struct Registration {
+    table: Arc<Table>,
+    key: u64,
+    pub(crate) call: Arc<Call>,
+}
+
+impl Registration {
+    /// Records a call that starts now.
+    pub(crate) fn new(
+        origin: Origin,
+        wanted: Wanted,
+        context: Weak<Context>,
+        deadline: Deadline,
+    ) -> Registration {
+        let call = Arc::new(Call {
+            origin,
+            wanted,
+            context,
+            started: Instant::now(),
+            deadline,
+            state: Mutex::default(),
+        });
+        let table = Table::get();
+        let mut entries = table.entries.lock();
+        entries.last_key += 1;
+        let key = entries.last_key;
+        entries.calls.insert(key, call.clone());
+        // A call can only wait for itself beside another one, so a program with one lock at a time needs no task.
+        let needs_task = entries.calls.len() > 1 && !std::mem::replace(&mut entries.has_task, true);
+        drop(entries);
+        if needs_task {
+            own_waits::start(&table);
+        }
+        Registration { table, key, call }
+    }
+}
+
+impl Drop for Registration {
+    fn drop(&mut self) {
+        if self.table.process.is_current() {
+            self.table.entries.lock().calls.remove(&self.key);
+        }
+    }
+}
