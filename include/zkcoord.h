@@ -1207,6 +1207,18 @@ zkcoord_status zkcoord_key_path(const char *base,
  */
 ZKCOORD_API int64_t zkcoord_set_thread_owner(int64_t owner);
 
+/* The place of a call in the program, for `zkcoord why` ------------------------------------------------------------ */
+
+/**
+ * Sets the place that `zkcoord why` shows for the calling thread's next acquire, campaign or zkcoord_once_begin(). Without
+ * it, that command shows only the thread. Call it as `zkcoord_set_call_site(__FILE__, __LINE__, __func__)`. The texts are
+ * copied. `function` may be NULL; if `file` is, the call does nothing.
+ *
+ * # Safety
+ * The texts are NULL or end with NUL.
+ */
+ZKCOORD_API void zkcoord_set_call_site(const char *file, int64_t line, const char *function);
+
 /* The guard, which holds a lock ------------------------------------------------------------------------------------ */
 
 /**

@@ -36,6 +36,8 @@ pub mod key_path;
 
 pub mod owner;
 
+pub mod call_site;
+
 pub mod locks;
 
 pub mod run_loop;

@@ -16,6 +16,7 @@
 #include <utility>
 
 #include "../zkcoord.h"
+#include "call_site.hpp"
 #include "sanitizer.hpp"
 
 /** Marks a member that returns a reference to its object, so that the compiler can warn if that outlives a temporary. */

@@ -104,7 +104,8 @@ public:
 #endif
 
     /** Waits until this client leads. It leads for as long as the guard is held. Throws what Mutex::acquire() throws. */
-    Guard campaign(Timeout timeout = {}, const AcquireOptions &options = {}) {
+    Guard campaign(Timeout timeout = {}, const AcquireOptions &options = {}, CallSite site = CallSite::current()) {
+        site.announce();
         return result<Guard>(zkcoord_election_campaign, timeout, options.capi());
     }
 
@@ -115,7 +116,9 @@ public:
 
 #if defined(__cpp_lib_jthread)
     /** Waits as campaign() does. Throws Status::cancelled if the token is asked to stop first. */
-    Guard campaign(std::stop_token stop, Timeout timeout = {}, const AcquireOptions &options = {}) {
+    Guard campaign(std::stop_token stop, Timeout timeout = {}, const AcquireOptions &options = {},
+                   CallSite site = CallSite::current()) {
+        site.announce();
         return detail::wait_or_stop<Guard>(
             stop, [&](auto done) { return campaign_async(timeout, options, std::move(done)); });
     }

@@ -145,16 +145,23 @@ auto start_try(Done &&done, Function acquire, Arguments... arguments) {
  * that holds it may acquire it again.
  */
 template <class Functions> class Lock : public Functions::Handle {
+    /** Leaves the place to the program, because `std::lock_guard` hides the caller of lock(). */
+    static constexpr CallSite announced = CallSite::current(nullptr, 0, nullptr);
+
 public:
     /**
      * Waits until the lock is held. Throws Status::timeout if the timeout passes first: then nothing is held. Throws
      * Status::would_deadlock if this thread holds the path as another kind of lock of the same client, or through
      * RwLock::lock().
      */
-    Guard acquire(Timeout timeout = {}) { return this->template result<Guard>(Functions::acquire(), timeout, nullptr); }
+    Guard acquire(Timeout timeout = {}, CallSite site = CallSite::current()) {
+        site.announce();
+        return this->template result<Guard>(Functions::acquire(), timeout, nullptr);
+    }
 
     /** Waits as acquire() does, with options. */
-    Guard acquire(Timeout timeout, const AcquireOptions &options) {
+    Guard acquire(Timeout timeout, const AcquireOptions &options, CallSite site = CallSite::current()) {
+        site.announce();
         return this->template result<Guard>(Functions::acquire(), timeout, options.capi());
     }
 
@@ -163,7 +170,8 @@ public:
      * by default for a quarter of the session timeout. Throws Status::timeout if there is none, and Status::connection_lost if
      * not connected.
      */
-    Maybe<Guard> try_acquire(Timeout timeout = {}) {
+    Maybe<Guard> try_acquire(Timeout timeout = {}, CallSite site = CallSite::current()) {
+        site.announce();
         return detail::try_acquire(Functions::acquire(), this->capi(), timeout);
     }
 
@@ -190,12 +198,15 @@ public:
 
 #if defined(__cpp_lib_jthread)
     /** Waits as acquire() does. Throws Status::cancelled if the token is asked to stop first. */
-    Guard acquire(std::stop_token stop, Timeout timeout = {}) {
+    Guard acquire(std::stop_token stop, Timeout timeout = {}, CallSite site = CallSite::current()) {
+        site.announce();
         return wait_or_stop<Guard>(stop, [&](auto done) { return acquire_async(timeout, std::move(done)); });
     }
 
     /** Waits as acquire() does, with options. Throws Status::cancelled if the token is asked to stop first. */
-    Guard acquire(std::stop_token stop, Timeout timeout, const AcquireOptions &options) {
+    Guard acquire(std::stop_token stop, Timeout timeout, const AcquireOptions &options,
+                  CallSite site = CallSite::current()) {
+        site.announce();
         return wait_or_stop<Guard>(stop, [&](auto done) { return acquire_async(timeout, options, std::move(done)); });
     }
 #endif
@@ -213,13 +224,13 @@ public:
         }
         LockBackoff::of_this_thread().before_waiting_for(guards_.get());
         const ThreadOwner owner(ThreadOwner::named);
-        keep(acquire());
+        keep(acquire(Timeout(), announced));
     }
 
     /** Acquires the lock for this thread if it is free, and returns whether it was. */
     [[nodiscard]] bool try_lock() {
         const ThreadOwner owner(ThreadOwner::named);
-        const bool locked = !would_deadlock_itself() && keep(try_acquire());
+        const bool locked = !would_deadlock_itself() && keep(try_acquire(Timeout(), announced));
         if (!locked) LockBackoff::of_this_thread().lock_refused(guards_.get());
         return locked;
     }
@@ -227,7 +238,7 @@ public:
     /** Acquires the lock for this thread, and returns false if the duration passes first. */
     template <class Rep, class Period> bool try_lock_for(const std::chrono::duration<Rep, Period> &duration) {
         const ThreadOwner owner(ThreadOwner::named);
-        return !would_deadlock_itself() && keep(unless_timeout([&] { return acquire(duration); }));
+        return !would_deadlock_itself() && keep(unless_timeout([&] { return acquire(duration, announced); }));
     }
 
     /** Acquires the lock for this thread, and returns false if the point in time passes first. */

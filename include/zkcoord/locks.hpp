@@ -274,17 +274,21 @@ public:
      * Waits until `permits` permits are granted together. Throws Status::timeout if the timeout passes first, and
      * Status::invalid_argument for less than 1, more than 500, and more than the semaphore has.
      */
-    Guard acquire(std::int64_t permits = 1, Timeout timeout = {}) {
+    Guard acquire(std::int64_t permits = 1, Timeout timeout = {}, CallSite site = CallSite::current()) {
+        site.announce();
         return result<Guard>(zkcoord_semaphore_acquire, permits, timeout);
     }
 
     /** Waits as acquire() does, with options. */
-    Guard acquire(std::int64_t permits, Timeout timeout, const AcquireOptions &options) {
+    Guard acquire(std::int64_t permits, Timeout timeout, const AcquireOptions &options,
+                  CallSite site = CallSite::current()) {
+        site.announce();
         return result<Guard>(zkcoord_semaphore_acquire_with_options, permits, timeout, options.capi());
     }
 
     /** Acquires `permits` permits if they are free and no other contender waits. The timeout is that of Mutex::try_acquire(). */
-    Maybe<Guard> try_acquire(std::int64_t permits = 1, Timeout timeout = {}) {
+    Maybe<Guard> try_acquire(std::int64_t permits = 1, Timeout timeout = {}, CallSite site = CallSite::current()) {
+        site.announce();
         return detail::try_acquire(zkcoord_semaphore_acquire_with_options, capi(), permits, timeout);
     }
 
@@ -321,13 +325,17 @@ public:
 
 #if defined(__cpp_lib_jthread)
     /** Waits as acquire() does. Throws Status::cancelled if the token is asked to stop first. */
-    Guard acquire(std::stop_token stop, std::int64_t permits = 1, Timeout timeout = {}) {
+    Guard acquire(std::stop_token stop, std::int64_t permits = 1, Timeout timeout = {},
+                  CallSite site = CallSite::current()) {
+        site.announce();
         return detail::wait_or_stop<Guard>(stop,
                                            [&](auto done) { return acquire_async(permits, timeout, std::move(done)); });
     }
 
     /** Waits as acquire() does, with options. Throws Status::cancelled if the token is asked to stop first. */
-    Guard acquire(std::stop_token stop, std::int64_t permits, Timeout timeout, const AcquireOptions &options) {
+    Guard acquire(std::stop_token stop, std::int64_t permits, Timeout timeout, const AcquireOptions &options,
+                  CallSite site = CallSite::current()) {
+        site.announce();
         return detail::wait_or_stop<Guard>(
             stop, [&](auto done) { return acquire_async(permits, timeout, options, std::move(done)); });
     }

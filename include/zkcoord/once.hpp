@@ -277,7 +277,10 @@ public:
      * for the connect timeout. Throws Status::bad_data if the job's record was written by another program.
      * With Counted::start it throws Status::indeterminate if the start may have been recorded.
      */
-    Turn begin(Timeout timeout = {}) { return result<Turn>(zkcoord_once_begin, timeout); }
+    Turn begin(Timeout timeout = {}, CallSite site = CallSite::current()) {
+        site.announce();
+        return result<Turn>(zkcoord_once_begin, timeout);
+    }
 
     /** Starts begin(). */
     template <class Done> auto begin_async(Timeout timeout, Done &&done) {
@@ -286,7 +289,8 @@ public:
 
 #if defined(__cpp_lib_jthread)
     /** Waits as begin() does. Throws Status::cancelled if the token is asked to stop first, and withdraws the turn. */
-    Turn begin(std::stop_token stop, Timeout timeout = {}) {
+    Turn begin(std::stop_token stop, Timeout timeout = {}, CallSite site = CallSite::current()) {
+        site.announce();
         return ask_or_stop(zkcoord_once_begin_async, stop, timeout);
     }
 #endif

@@ -81,6 +81,8 @@ static void null_for_metrics(void) {
     const char *labels[] = {"name", NULL}, *held = "zkcoord.lock.held";
     char *text = NULL;
     uint64_t value = 0;
+    zkcoord_set_call_site(NULL, 0, NULL);
+    zkcoord_set_call_site(__FILE__, __LINE__, NULL);
     REFUSED("base", zkcoord_key_path, NULL, NULL, 0, &text);
     REFUSED("keys", zkcoord_key_path, "/a", NULL, 1, &text);
     REFUSED("out", zkcoord_key_path, "/a", NULL, 0, NULL);
