@@ -8,6 +8,7 @@ import { inFunctionScope } from './function_scope.js'
 import { Guard } from './guard.js'
 import { publishFailure } from './log.js'
 import { cancel, settle } from './op.js'
+import { announce, callSite } from './origin.js'
 import { newOwner } from './owner.js'
 
 interface Options<Handler> {
@@ -53,6 +54,7 @@ export async function drive<T>(
   fn: (shard: number, guard: Guard) => T | PromiseLike<T>,
   { signal, onError, isSequential, closing, isLeaving }: DriveOptions,
 ): Promise<T | null> {
+  const site = callSite(drive)
   // How a function ended takes precedence over why the loop did.
   let end: { result: T } | { error: unknown } | undefined
   let stop: { error: unknown } | undefined
@@ -75,6 +77,7 @@ export async function drive<T>(
   }
   const perform = async (work: Work, native: NativeGuard) => {
     const scope = newOwner()
+    announce(site)
     if (!work.start(scope)) return
     const guard = new Guard(native)
     retained.set(work, [loop, guard])

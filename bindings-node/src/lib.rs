@@ -38,6 +38,7 @@ pub mod metrics;
 pub mod miss_guard;
 pub mod once;
 pub mod options;
+pub mod origin;
 pub mod permit_reservation;
 pub mod promise;
 pub mod rate_limiter;

@@ -90,7 +90,8 @@ scenario('a dropped guard keeps its lock, its listeners and its client', async (
   assert(await other.requestRevoke(node))
   const { errors, ...end } = await ended
   assert.deepEqual(end, { code: 0, signal: null, output: `${node}\n` })
-  assert.match(errors, /^zkcoord: lock \/job\/lock: a job's turn has ended without a report.*\n$/)
+  const dropped = /^\(node:\d+\) \[ZKCOORD_GUARD_DROPPED\] .* lock \/(slots|job)\/.*\n(\(Use .*\n)?/gm
+  assert.match(errors.replace(dropped, ''), /^zkcoord: lock \/job\/lock: a job's turn has ended without a report.*\n$/)
   await other.mutex('/lock').run(() => {}, { timeout: TIMEOUT })
 })
 
