@@ -24,6 +24,7 @@ mod mutex;
 mod once;
 mod op;
 mod options;
+mod origin;
 mod permit_reservation;
 mod pipe;
 mod rate_limiter;
@@ -100,6 +101,7 @@ fn add_functions(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(memory_server::expire_with, module)?)?;
     module.add_function(wrap_pyfunction!(options::defaults, module)?)?;
     module.add_function(wrap_pyfunction!(options::requirement, module)?)?;
+    module.add_function(wrap_pyfunction!(origin::set_origin, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::closed_error_delay, module)?)?;
     module.add_function(wrap_pyfunction!(block_enter::clear_is_bare, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::drain, module)?)?;

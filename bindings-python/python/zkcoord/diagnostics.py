@@ -22,6 +22,19 @@ def connect_to_inspect(hosts: str, **options: object) -> Client:
     return Client(connect_operation(hosts, create_chroot=False, **arguments).wait(), hosts)
 
 
+def servers_and_chroot(client: Client) -> tuple[str, str]:
+    """Returns the client's connect string without its chroot, and the chroot, which is empty if there is none."""
+    return client._native.servers_and_chroot()
+
+
+def ask_holder(client: Client, node: str, timeout: float | timedelta | None = None) -> bytes | None:
+    """Returns the raw answer of a node's holder to ``zkcoord why``, or ``None`` if the node is gone.
+
+    It rewrites the node, which the waiters of some libraries take for a release. The command checks that first.
+    """
+    return client._native.ask_holder(_arguments.text("node", node), _arguments.timeout(timeout)).wait()
+
+
 def missing_chroot(client: Client, timeout: float | timedelta | None = None) -> str | None:
     """Returns the path of the client's chroot if there is no such node."""
     return client._native.missing_chroot(_arguments.timeout(timeout)).wait()

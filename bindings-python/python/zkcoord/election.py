@@ -67,7 +67,7 @@ class Election(ElectionOperations):
         run = Run[_T](self._run_loop(handler, current_greenlet()), self._client)
         with run:
             while offer := run.native.next().wait():
-                if call := run.start(offer, Guard):
+                if call := run.start(offer, Guard, fn):
                     with call:
                         call.result = functions.finished(fn, fn(call.guard))
                     if handler and call.error is not None:

@@ -18,6 +18,7 @@ from datetime import timedelta
 from zkcoord import _arguments
 from zkcoord._arguments.acquire_options import checked
 from zkcoord._blocking.side_by_side import side_by_side
+from zkcoord._interpreter import origin
 from zkcoord._runtime.owner import current_greenlet
 from zkcoord.errors import AcquireTimeout, ConnectionLost, InvalidArgument
 from zkcoord.guard import Guard
@@ -73,7 +74,9 @@ def _first_granted(mutexes: Sequence[Mutex], timeout: float | None) -> tuple[int
     waits = [
         mutex._native.acquire(timeout, checked(None, None, None), current_greenlet()) for mutex in mutexes
     ]
-    with side_by_side(waits) as done:
+    site = origin.call_site()
+    # No one of the waits blocks the thread, because any other can end the call.
+    with side_by_side(waits, lambda: origin.announce(site, blocks_thread=False, may_move=True)) as done:
         index = next(done)
         guard = Guard(waits[index].result(), mutexes[index]._client)
     guard._is_bare = True

@@ -73,7 +73,7 @@ class Shards(ShardsOperations):
         def work(offer: tuple[_zkcoord.Work, _zkcoord.Guard]) -> None:
             threads.add(threading.current_thread())
             with run.catching():
-                if call := run.start(offer, Guard):
+                if call := run.start(offer, Guard, fn):
                     with call:
                         functions.finished(fn, fn(call.shard, call.guard))
                     if handler and call.error is not None:

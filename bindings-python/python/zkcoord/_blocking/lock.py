@@ -12,6 +12,7 @@ from zkcoord._arguments.acquire_options import AcquireOptions
 from zkcoord._blocking.block import Block
 from zkcoord._blocking.event_loop import LoopAcquire
 from zkcoord._blocking.locked import Locked
+from zkcoord._interpreter import origin
 from zkcoord._interpreter.bare_guards import returns_bare_guard
 from zkcoord._operations.advice import LockAdvice
 from zkcoord._operations.client import ClientOperations
@@ -95,9 +96,11 @@ class Lock(LockAdvice, Block[Guard]):
             options["on_queued"] = cooperative.callback(on_queued)
         start_span = cast("Traced", self._client)._start_span
         if start_span is None:
+            origin.announce(origin.call_site(), blocks_thread=True)
             native = begin(options).wait()
         else:
             with start_span(self._subject) as span:
+                origin.announce(origin.call_site(), blocks_thread=True)
                 native = begin(span.watch_queue(options)).wait()
                 span.set_result(native)
         guard = Guard(native, self._client)
@@ -108,9 +111,11 @@ class Lock(LockAdvice, Block[Guard]):
     def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None], permits: int = 1) -> Guard | None:
         start_span = cast("Traced", self._client)._start_span
         if start_span is None:
+            origin.announce(origin.call_site(), blocks_thread=True)
             native = operation.wait()
         else:
             with start_span(self._subject) as span:
+                origin.announce(origin.call_site(), blocks_thread=True)
                 native = operation.wait()
                 span.set_result(native)
         if native is None:

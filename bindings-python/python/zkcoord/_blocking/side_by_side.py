@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import selectors
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
@@ -14,7 +14,9 @@ _SLICE = 0.05
 
 
 @contextmanager
-def side_by_side(ops: Sequence[_zkcoord.Op[Any]]) -> Iterator[Iterator[int]]:
+def side_by_side(
+    ops: Sequence[_zkcoord.Op[Any]], before_each: Callable[[], None] = lambda: None
+) -> Generator[Iterator[int], None, None]:
     """Starts the operations, and provides their indexes as they complete. Leaving the block abandons them."""
     completions = _zkcoord.CompletionQueue()
 
@@ -26,6 +28,7 @@ def side_by_side(ops: Sequence[_zkcoord.Op[Any]]) -> Iterator[Iterator[int]]:
     with selectors.DefaultSelector() as selector, ExitStack() as started:
         for index, op in enumerate(ops):
             started.callback(op.abandon)
+            before_each()
             op.start(completions, index)
         selector.register(completions.fileno(), selectors.EVENT_READ)
         yield (next_done() for _ in ops)

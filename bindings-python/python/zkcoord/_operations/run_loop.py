@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from typing import Generic, Self, TypeVar
 
 from zkcoord import _zkcoord
+from zkcoord._interpreter import origin
 from zkcoord._interpreter.success import is_stop_request, is_success
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._runtime import log
@@ -41,11 +42,13 @@ class Run(Generic[_T]):
         self,
         offer: tuple[_zkcoord.Work, _zkcoord.Guard],
         guard_class: Callable[[_zkcoord.Guard, object], _Guard],
+        fn: object,
     ) -> Call[_T, _Guard] | None:
-        """Starts a piece of work. Returns ``None`` if its function must not be called."""
+        """Starts a piece of work. Returns ``None`` if its function ``fn`` must not be called."""
         (work, guard), scope = offer, FunctionScope()
         # Entered first, because a signal handler may call close() as soon as the work has started.
         scope.enter()
+        origin.announce(origin.definition(fn) or origin.call_site(), blocks_thread=False)
         if work.start(scope.id):
             return Call(self, work, guard_class(guard, self._client), scope)
         scope.exit()

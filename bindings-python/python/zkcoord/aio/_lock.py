@@ -9,6 +9,7 @@ from typing import Any, ParamSpec, TypeAlias, TypeVar, Unpack, cast, overload
 from zkcoord import _zkcoord
 from zkcoord._arguments import lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
+from zkcoord._interpreter import origin
 from zkcoord._operations.advice import LockAdvice
 from zkcoord._runtime.owner import ANYBODY, current_task
 from zkcoord._runtime.spans import Subject, Traced
@@ -68,15 +69,17 @@ class Lock(LockAdvice, Block[Guard]):
 
         # It takes arguments, because a closure would keep four more objects alive while the call waits.
         async def acquire(
-            self: Lock, options: _zkcoord._AcquireOptions, begin: _Begin, creator: int | None
+            self: Lock, options: _zkcoord._AcquireOptions, begin: _Begin, creator: int | None, site: str
         ) -> Guard:
             if (on_queued := options["on_queued"]) is not None:
                 options["on_queued"] = in_loop(on_queued)
             start_span = cast("Traced", self._client)._start_span
             if start_span is None:
+                origin.announce(site, blocks_thread=False)
                 native = await result_of(begin(options))
             else:
                 with start_span(self._subject) as span:
+                    origin.announce(site, blocks_thread=False)
                     native = await result_of(begin(span.watch_queue(options)))
                     span.set_result(native)
             guard = Guard(native, self._client)
@@ -86,14 +89,17 @@ class Lock(LockAdvice, Block[Guard]):
                 guard._is_bare = True
             return guard
 
-        return Awaiting(acquire(self, options, begin, current_task()))
+        # Take the site now, because `wait_for` may run the coroutine in a task that has no frame of the program.
+        return Awaiting(acquire(self, options, begin, current_task(), origin.call_site()))
 
     async def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None]) -> Guard | None:
         start_span = cast("Traced", self._client)._start_span
         if start_span is None:
+            origin.announce(origin.call_site(), blocks_thread=False)
             native = await result_of(operation)
         else:
             with start_span(self._subject) as span:
+                origin.announce(origin.call_site(), blocks_thread=False)
                 native = await result_of(operation)
                 span.set_result(native)
         if native is None:

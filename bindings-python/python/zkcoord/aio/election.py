@@ -64,7 +64,7 @@ class Election(ElectionOperations):
         run = Run[_T](self._run_loop(handler, owner()), self._client)
         with run:
             while offer := await result_of(run.native.next()):
-                if call := run.start(offer, Guard):
+                if call := run.start(offer, Guard, fn):
                     with call:
                         async with call.guard.cancel_on_loss():
                             with nullcontext() if handler is None else failing_if_cancelled_elsewhere():

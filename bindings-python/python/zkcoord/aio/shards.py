@@ -49,7 +49,7 @@ class Shards(ShardsOperations):
         tasks = set[asyncio.Task[None]]()
 
         async def work(offer: tuple[_zkcoord.Work, _zkcoord.Guard]) -> None:
-            if call := run.start(offer, Guard):
+            if call := run.start(offer, Guard, fn):
                 # Cancelling the task of one shard ends only that call.
                 with call, suppress(asyncio.CancelledError):
                     async with call.guard.cancel_on_loss():

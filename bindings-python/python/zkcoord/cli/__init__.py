@@ -37,6 +37,7 @@ _STANDALONE = frozenset(
         "revoke",
         "sweep",
         "value",
+        "why",
     }
 )
 _DESCRIPTION = "Locks and counters over ZooKeeper, from the command line."
@@ -47,6 +48,7 @@ examples:
   zkcoord once --every 1d /jobs/report -- ./report   run it on one host each day
   zkcoord elect /leader -- ./scheduler               keep it running on one host
   zkcoord inspect /locks/report                      list a lock's holder and waiters
+  zkcoord why /locks/report                          show the code that holds a lock
   zkcoord members /workers                           list the live members of a group
   zkcoord ls -r /                                    list all locks, counters and other objects
   zkcoord sweep /limits                              delete idle limiters and other expired nodes

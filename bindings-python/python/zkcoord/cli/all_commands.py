@@ -23,6 +23,7 @@ from zkcoord.cli import (
     revoke,
     sweep,
     value,
+    why,
 )
 
 
@@ -34,6 +35,7 @@ def add_to(commands: options.Commands, program: options.Parser) -> None:
         elect,
         ls,
         inspect,
+        why,
         revoke,
         members,
         counter,

@@ -1,0 +1,19 @@
+//! The origins of acquires and blocks, for `zkcoord why`.
+
+use pyo3::prelude::*;
+use pyo3::types::PyString;
+
+/// Announces the origin of this thread's next acquire or block.
+#[pyfunction]
+pub(crate) fn set_origin(
+    site: &Bound<'_, PyString>,
+    name: &Bound<'_, PyString>,
+    runner: Option<u64>,
+    thread: u64,
+    blocks_thread: bool,
+    scopes: Vec<u64>,
+) {
+    // Convert lossily, because the name of a file or a thread may have a lone surrogate.
+    let (site, name) = (site.to_string_lossy().into_owned(), name.to_string_lossy());
+    zkcoord::Origin::new(site, &name, scopes).run_by(runner, thread, blocks_thread).announce();
+}
