@@ -208,10 +208,8 @@ impl Once {
         self.ask(false)
     }
 
-    /// Like [`begin`](Once::begin), but fails with `NOT_DONE` for a skip that [`run`](Once::run) does not accept. Bindings build their
-    /// `run` on this.
-    #[doc(hidden)]
-    pub fn begin_checked(&self) -> Op<Result<OnceRun, Skip>> {
+    /// Like [`begin`](Once::begin), but fails with `NOT_DONE` for a skip that [`run`](Once::run) does not accept.
+    pub(crate) fn begin_for_run(&self) -> Op<Result<OnceRun, Skip>> {
         self.ask(!self.recurs())
     }
 

@@ -26,7 +26,6 @@ enum Task {
 }
 
 /// The code that closes a client, as [`Closer::current`] finds it. A binding adds what only it can know.
-#[doc(hidden)]
 #[derive(Clone, Debug)]
 pub struct Closer {
     pub(crate) scopes: Vec<u64>,
