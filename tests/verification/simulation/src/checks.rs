@@ -96,6 +96,8 @@ checks! {
     PausesCostNoPermits,
     // questions.rs
     HolderAnswers,
+    // permit_tries.rs
+    TryGetsFreePermits,
     // queues.rs
     ContenderExists, ContenderHasItsRole, QueueIsComplete, QueueIsInOrder, HolderIsNamed,
     // rate_limiter.rs
