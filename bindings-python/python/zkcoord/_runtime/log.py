@@ -124,9 +124,8 @@ def _fallback_handlers(level: int) -> list[logging.Handler]:
     """
     if level < max(_logger.level, logging.WARNING) or level <= _logger.manager.disable:
         return []
-    return [
-        handler for handler in _logger.handlers or [logging.lastResort] if handler and level >= handler.level
-    ]
+    last_resort = [logging.lastResort] if logging.lastResort else []
+    return [handler for handler in _logger.handlers or last_resort if level >= handler.level]
 
 
 def _log(level: int, line: str) -> None:
