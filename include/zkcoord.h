@@ -4899,6 +4899,8 @@ zkcoord_status zkcoord_rate_limiter_options_set_burst(zkcoord_rate_limiter_optio
  * zkcoord_rate_limiter_check() and zkcoord_rate_limiter_peek() if there is no connection, or no answer in time;
  * zkcoord_rate_limiter_acquire() when no server could be reached for a quarter of the session timeout, or at its own
  * timeout. "deny" makes the latter fail with ZKCOORD_STATUS_TIMEOUT.
+ * A frozen server takes up to half of the session timeout to notice. A waiting call that times out in the first
+ * quarter fails, whatever the choice.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other choice.
  */
@@ -5377,6 +5379,8 @@ zkcoord_status zkcoord_miss_guard_options_set_load_timeout(zkcoord_miss_guard_op
  * With "allow", the caller gets a turn when no server could be reached for a quarter of the session timeout, or at its
  * own timeout if that expires first. Callers of the same client still wait for each other, but misses are not
  * recorded. With "deny", the key is answered absent then.
+ * A frozen server takes up to half of the session timeout to notice. A waiting call that times out in the first
+ * quarter fails, whatever the choice.
  *
  * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other choice.
  */

@@ -297,6 +297,8 @@ public:
      * Sets what happens when no server answers. Default OnUnreachable::raise: lookups wait for a connection, and throw if the
      * timeout is 0. With allow, the caller loads the key when no server could be reached for a quarter of the session timeout, or
      * at its own timeout if that passes first; with deny, the key is answered absent then.
+     * A frozen server takes up to half of the session timeout to notice. A waiting call that times out in the first
+     * quarter fails, whatever the choice.
      */
     MissGuardOptions &on_unreachable(OnUnreachable choice) ZKCOORD_LIFETIMEBOUND {
         const auto *name = choice == OnUnreachable::raise ? "raise" : choice == OnUnreachable::allow ? "allow" : "deny";

@@ -86,6 +86,8 @@ exported! {
     /// With "allow", the caller gets a turn when no server could be reached for a quarter of the session timeout, or at its
     /// own timeout if that expires first. Callers of the same client still wait for each other, but misses are not
     /// recorded. With "deny", the key is answered absent then.
+    /// A frozen server takes up to half of the session timeout to notice. A waiting call that times out in the first
+    /// quarter fails, whatever the choice.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other choice.
     fn zkcoord_miss_guard_options_set_on_unreachable(

@@ -52,6 +52,8 @@ exported! {
     /// zkcoord_rate_limiter_check() and zkcoord_rate_limiter_peek() if there is no connection, or no answer in time;
     /// zkcoord_rate_limiter_acquire() when no server could be reached for a quarter of the session timeout, or at its own
     /// timeout. "deny" makes the latter fail with ZKCOORD_STATUS_TIMEOUT.
+    /// A frozen server takes up to half of the session timeout to notice. A waiting call that times out in the first
+    /// quarter fails, whatever the choice.
     ///
     /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT for any other choice.
     fn zkcoord_rate_limiter_options_set_on_unreachable(

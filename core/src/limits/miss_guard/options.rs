@@ -135,6 +135,8 @@ impl MissGuard {
     /// deadline if that comes first. The callers of one client still wait for each other, and share the result; those of
     /// other processes do not know of them, and misses are not recorded. With `Deny` the key is answered absent then, which protects
     /// the database, but also hides keys that exist.
+    /// A frozen server takes up to half of the session timeout to notice. A waiting call that times out in the first
+    /// quarter fails, whatever the choice.
     ///
     /// # Examples
     /// ```no_run

@@ -77,6 +77,8 @@ impl RateLimiter {
     /// counts from the loss of the connection, so later calls are answered at once until there is a connection again. Other errors,
     /// like `NOT_AUTHORIZED`, are not affected. Such answers show in [`Decision::degraded`](crate::Decision::degraded),
     /// the metrics and the log.
+    /// A frozen server takes up to half of the session timeout to notice. A waiting call that times out in the first
+    /// quarter fails, whatever the choice.
     ///
     /// A server that stays too slow to grant permits counts as an outage. If `acquire` times out before that is known, it fails with an
     /// error that [is unreachable](crate::Error::is_unreachable), even with `Allow`.
