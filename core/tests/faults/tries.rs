@@ -64,9 +64,7 @@ fn lose_deletes(tries: &[(&str, Try)], soon: Duration) {
         // A connection's first semaphore sends a quorum sync, which is a delete too.
         client.semaphore("/warm", 1).acquire(1).wait().unwrap().release().wait().unwrap();
         sandbox.await_children("/warm/locks", 0);
-        // A multi-mutex creates its nodes in one `multi`, and deletes them in another.
-        let (delete, nth) = if name.ends_with("several") { (Op::Multi, 2) } else { (Op::Delete, 1) };
-        let rule = proxy.swallow_request(delete, nth);
+        let rule = proxy.swallow_request(Op::Delete, 1);
         proxy.refuse_new();
         let start = Instant::now();
         let outcome = try_once(&client);
