@@ -8,6 +8,7 @@ from typing import Any
 
 import zkcoord
 from zkcoord import _arguments
+from zkcoord._interpreter import origin
 from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord._operations.connect import connect_operation
 from zkcoord.client import Client
@@ -33,6 +34,11 @@ def ask_holder(client: Client, node: str, timeout: float | timedelta | None = No
     It rewrites the node, which the waiters of some libraries take for a release. The command checks that first.
     """
     return client._native.ask_holder(_arguments.text("node", node), _arguments.timeout(timeout)).wait()
+
+
+def fix_site(site: str) -> None:
+    """Makes ``zkcoord why`` show ``site`` in place of the line of each acquire in this process."""
+    origin.fix_site(site)
 
 
 def missing_chroot(client: Client, timeout: float | timedelta | None = None) -> str | None:

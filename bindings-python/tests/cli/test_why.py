@@ -96,6 +96,7 @@ MISTAKES = {
     "permit": ("with client.semaphore('/lock', permits=3): hang()  # here", "held"),
     "multi-mutex": ("with client.multi_mutex(['/a', '/lock']): hang()  # here", "held"),
     "job": ("client.once('/lock', key='a').run(hang)  # here", "held"),
+    "served job": ("def work(guard): hang()  # here\nclient.once('/lock', every=3600).serve(work)", "held"),
     "leader": ("def lead(guard): hang()  # here\nclient.election('/lock').run(lead)", "held"),
     "shard": ("def work(shard, guard): hang()  # here\nclient.shards('/lock', count=1).run(work)", "held"),
     "resigned": (
@@ -130,6 +131,7 @@ def test_a_deadlock_is_named_and_nothing_is_changed(sandbox, client, start):
     text = call(sandbox, "why", "/lock").out
     assert text.startswith("/lock: 1 waiting\n"), text
     assert ("thread MainThread" in text, "for /permits at " in text) == (True, True), text
+    assert "one of these calls times out in" in text
     assert list(client.mutex("/lock").inspect()) == before
     assert eventually(lambda: len(sandbox.children("/lock")) == 2)
 
@@ -220,7 +222,8 @@ def test_a_timeout_points_to_the_command(sandbox, client):
 @pytest.mark.unix("supervising a command")
 def test_the_command_line_answers(sandbox):
     assert Running(sandbox, "lock", "/lock", "--", "sh", "-c", "echo ready; exec sleep 600").line() == "ready"
-    assert first_hold(report(sandbox))["state"] == "held"
+    hold = first_hold(report(sandbox))
+    assert (hold["state"], hold["site"]) == ("held", "the start of the command sh, by zkcoord lock")
 
 
 @pytest.mark.unix("SIGSTOP")
@@ -237,7 +240,7 @@ def test_a_frozen_holder_is_shown_as_the_servers_know_it(sandbox, start):
 
 
 def test_other_libraries_are_not_written_to(sandbox, client):
-    assert call(sandbox, "why", "/lock").out == "/lock: nobody holds it\n"
+    assert call(sandbox, "why", "/lock").out.startswith("/lock: nobody holds it;")
     curator = f"{sandbox.root}/curator/_c_{uuid.uuid4()}-lock-0000000000"
     sandbox.observer.create_all(curator)
     assert "not asked: it uses another library (curator)" in call(sandbox, "why", "/curator").out

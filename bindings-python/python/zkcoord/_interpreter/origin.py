@@ -20,6 +20,14 @@ _LIBRARIES = frozenset({"zkcoord", "contextlib", "asyncio", "threading", "concur
 # entry keeps its code alive, so that the id stays unique.
 _texts: dict[tuple[int, int], tuple[CodeType, str]] = {}
 
+_fixed_site = ""
+
+
+def fix_site(site: str) -> None:
+    """Makes ``site`` stand for every place in this process, whose own lines would tell its user nothing."""
+    global _fixed_site
+    _fixed_site = site
+
 
 def call_site() -> str:
     """Returns the nearest frames of the program, such as ``shop/pay.py:12 in transfer < shop/api.py:80 in post``."""
@@ -46,7 +54,7 @@ def announce(site: str, *, blocks_thread: bool, may_move: bool = False) -> None:
     else:
         name, runner = f"thread {threading.current_thread().name}", thread
     _zkcoord.set_origin(
-        site, name, None if may_move else runner, thread, blocks_thread, enclosing_functions()
+        _fixed_site or site, name, None if may_move else runner, thread, blocks_thread, enclosing_functions()
     )
 
 

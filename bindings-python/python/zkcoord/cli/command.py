@@ -7,6 +7,7 @@ import os
 import sys
 import time
 
+from zkcoord import diagnostics
 from zkcoord.cli import options, program
 from zkcoord.cli.console import Console
 from zkcoord.client import Client
@@ -73,6 +74,9 @@ class LockedCommand:
     ) -> None:
         self._given = given
         self._out = out
+        # Leave out the arguments, which may hold secrets.
+        name = os.path.basename(given.command[0])
+        diagnostics.fix_site(f"the start of the command {name}, by {given.parser.prog}")
         self._supervisor = Supervisor(out, client, given.grace, is_quiet=given.quiet, is_service=is_service)
 
     def run(self, guard: Guard, path: str | None = None) -> Ended:

@@ -33,7 +33,8 @@ impl Hold {
     /// Records that the block or function with the id `scope` starts under this hold, on this thread.
     pub(crate) fn note_block(&self, scope: u64) {
         let origin = Origin::take(Site::Text(String::new()), true);
-        if let Some(call) = self.call() {
+        // A served job runs under a second hold of the node, which no call has returned.
+        if let Some(call) = self.call().or_else(|| self.held_node().holds().iter().find_map(|it| it.call())) {
             call.note_block(scope, origin);
         }
     }

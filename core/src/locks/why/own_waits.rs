@@ -80,7 +80,8 @@ fn warn(table: &Table, path: &str, wait: &Call, holder: &Call) {
     let [waits_at, held_at] =
         [waits_at, held_at].map(|site| if site.is_empty() { site } else { format!(" at {site}") });
     let message = format!(
-        "the call{waits_at} is still waiting for a lock that its own code has acquired{held_at}; release that guard first"
+        "the call{waits_at} is still waiting for a lock that its own code has acquired{held_at}; \
+         if that code waits for this call, release its guard first"
     );
     tracing::warn!(node = path, "{message}");
     let path = path.to_owned();

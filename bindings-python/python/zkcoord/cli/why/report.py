@@ -10,6 +10,7 @@ from zkcoord.cli.why.answer import Hold, Wait
 from zkcoord.cli.why.cycles import on_cycles
 from zkcoord.cli.why.search import Holder, Lock
 
+_FREE = "nobody holds it; `zkcoord ls -r /` lists the locks that are held"
 _STATES = {
     "dropped": "guard dropped",
     "lost": "lost, not released",
@@ -35,7 +36,7 @@ class Report:
         """Returns the report for a terminal. What the holders have written is escaped."""
         lines = [line for path, lock in self.locks.items() for line in self._lock_lines(path, lock)]
         if self._deadlock:
-            lines.append(f"deadlock: {', '.join(map(self._shown, self._deadlock))}")
+            lines.append(f"deadlock: {', '.join(map(self._shown, self._deadlock))}{self._first_timeout()}")
         if self._cycle:
             unless = "unless a guard was passed on, or one of these calls is not awaited"
             lines.append(f"cycle: {', '.join(map(self._shown, self._cycle))}; it does not end, {unless}")
@@ -54,12 +55,18 @@ class Report:
         ]
         return {"locks": locks, "deadlock": self._deadlock, "cycle": self._cycle}
 
+    def _first_timeout(self) -> str:
+        answers = [holder.answer for path in self._deadlock for holder in self.locks[path].holders]
+        waits = [wait for answer in answers if answer for hold in answer.holds for wait in hold.waits]
+        left = [wait.time_left for wait in waits if wait.time_left is not None]
+        return f"; one of these calls times out in {seconds(min(left))}, which may end it" if left else ""
+
     def _shown(self, path: str) -> str:
         is_inside = path.startswith(f"{self.chroot}/")
         return path.removeprefix(self.chroot) if is_inside else f"{path} (outside the chroot)"
 
     def _lock_lines(self, path: str, lock: Lock) -> list[str]:
-        summary = lock.problem or (f"{len(lock.waiters)} waiting" if lock.holders else "nobody holds it")
+        summary = lock.problem or (f"{len(lock.waiters)} waiting" if lock.holders else _FREE)
         lines = [f"{self._shown(path)}: {summary}"]
         for holder in lock.holders:
             identity, answer = holder.contender.identity, holder.answer
