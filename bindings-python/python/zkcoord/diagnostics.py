@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import inspect
+from collections.abc import Sequence
 from datetime import timedelta
 from typing import Any
 
 import zkcoord
 from zkcoord import _arguments
+from zkcoord._blocking.side_by_side import side_by_side
 from zkcoord._interpreter import origin
 from zkcoord._interpreter.secrets import takes_secrets
 from zkcoord._operations.connect import connect_operation
 from zkcoord.client import Client
+from zkcoord.object_info import ObjectInfo
 
 __all__ = ["connect_to_inspect", "empty_directories", "missing_chroot"]
 
@@ -34,6 +37,14 @@ def ask_holder(client: Client, node: str, timeout: float | timedelta | None = No
     It rewrites the node, which the waiters of some libraries take for a release. The command checks that first.
     """
     return client._native.ask_holder(_arguments.text("node", node), _arguments.timeout(timeout)).wait()
+
+
+def identify_each(client: Client, paths: Sequence[str], timeout: float | None) -> list[list[ObjectInfo]]:
+    """Returns what :meth:`zkcoord.Client.identify` does for each path, and takes about as long as for one."""
+    reads = [client._identify(path, timeout) for path in paths]
+    with side_by_side(reads) as done:
+        found = {index: reads[index].result() for index in done}
+    return [found[index] for index in range(len(paths))]
 
 
 def fix_site(site: str) -> None:

@@ -36,6 +36,7 @@ def each(kinds: list[str], text: str, code: int = 0) -> dict[str, tuple[int, str
 TABLE = {
     "ls /it": {kind: (0, f'"kind": "{kind.partition(":")[0]}"') for kind in KINDS},
     "inspect /it": each(HELD, '"identity": "owner"'),
+    "why /it": each([*HELD, "shards"], '"identity": "owner"'),
     "doctor /it": {kind: (0, f"its kind is {kind.partition(':')[0]}") for kind in KINDS}
     | each(HELD, "held by owner"),
     "metrics /it": each(KINDS, '"zkcoord_scan_objects", "labels": {"path": "/it"}, "value": 1}')

@@ -24,6 +24,7 @@ LINES = [
     "elect --grace 1 --identity web /leader -- true",
     "ls -r --json /",
     "inspect --timeout 5 /lock",
+    "why --timeout 5 /lock",
     "revoke --force /lock",
     "members /group",
     "counter --format i64 /counter add 5",

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Collection, Sequence
 from typing import Literal
 
-from zkcoord._blocking.side_by_side import side_by_side
+from zkcoord import diagnostics
 from zkcoord.client import Client
 from zkcoord.errors import BadData
 from zkcoord.object_info import ObjectInfo
@@ -41,10 +41,7 @@ def at(client: Client, path: str, timeout: float | None) -> list[ObjectInfo]:
 
 def at_each(client: Client, paths: Sequence[str], timeout: float | None) -> list[list[ObjectInfo]]:
     """Returns what :func:`at` does for each path, and takes about as long as for one."""
-    reads = [client._identify(path, timeout) for path in paths]
-    with side_by_side(reads) as done:
-        found = {index: _occupying(reads[index].result()) for index in done}
-    return [found[index] for index in range(len(paths))]
+    return list(map(_occupying, diagnostics.identify_each(client, paths, timeout)))
 
 
 def _occupying(objects: list[ObjectInfo]) -> list[ObjectInfo]:
