@@ -153,7 +153,7 @@ fn a_cancelled_waiter_does_not_lose_the_place_of_the_others() {
     let error = mutex.acquire().timeout(2 * DEADLINE).wait().unwrap_err();
     assert_eq!(error.code(), ErrorCode::Timeout);
     assert!(error.message().starts_with("timed out acquiring lock /lock: held by "), "{error}");
-    assert!(error.message().ends_with(", 2 waiters ahead"), "{error}");
+    assert!(error.message().contains(", 2 waiters ahead; `zkcoord why`"), "{error}");
     assert_eq!(sandbox.children("/lock"), queued, "the place in the queue is kept");
     drop(holder);
     let first = granted(&mut queue[0]);

@@ -108,7 +108,7 @@ fn an_acquire_times_out_in_time_and_leaves_no_node() {
     let error = waiter.mutex("/lock").acquire().timeout(timeout).wait().unwrap_err();
     let took = start.elapsed();
     assert_eq!(error.code(), ErrorCode::Timeout, "{error}");
-    let holder = format!(":{}", std::process::id());
+    let holder = format!(":{}; `zkcoord why` shows the holder's code", std::process::id());
     assert!(error.message().starts_with("timed out acquiring lock /lock: held by "), "{error}");
     assert!(error.message().ends_with(&holder), "{error}");
     assert!((timeout..timeout + ROOM).contains(&took), "{took:?}");
