@@ -105,16 +105,27 @@ impl RateLimiters {
         let ask = self.permits.lock().asks.len();
         self.permits.lock().asks.push(Transfer { host: caller.host, permits, span: Span::begin() });
         let is_peek = matches!(kind, 3 | 4);
+        let mut deadline = None;
+        let mut try_patience = || {
+            let patience = Patience::random();
+            if let Patience::Timeout(timeout @ 1..) = patience {
+                deadline = Some(began.time + timeout);
+            }
+            patience
+        };
         let is_allowed = match kind {
             3..9 => {
                 let (call, op) =
                     if is_peek { ("peek", limiter.peek(permits)) } else { ("check", limiter.check(permits)) };
-                let decision = value(trying.call(what(call), op).await, expected);
+                let decision = value(trying.call_with(what(call), op, try_patience()).await, expected);
                 decision
                     .inspect(|decision| self.check(*decision, began, choice))
                     .map(|decision| decision.allowed)
             }
-            9..12 => value(trying.call(what("try"), limiter.try_acquire(permits)).await, expected),
+            9..12 => {
+                let op = limiter.try_acquire(permits);
+                value(trying.call_with(what("try"), op, try_patience()).await, expected)
+            }
             _ => {
                 // The queue of a slow limiter would outlast the run.
                 let patience = match Patience::random() {
@@ -131,7 +142,9 @@ impl RateLimiters {
             }
         };
         self.permits.lock().asks[ask].span.ended = Moment::now();
-        if is_allowed == Some(false) && choice != OnUnreachable::Deny {
+        // A call whose own timeout ends while the server is answering is refused, whatever permits are left.
+        let has_timed_out = deadline.is_some_and(|deadline| world::now() >= deadline);
+        if is_allowed == Some(false) && choice != OnUnreachable::Deny && !has_timed_out {
             self.check_refusal(caller, permits, began);
         }
         if is_allowed == Some(true) && !is_peek && choice != OnUnreachable::Allow {
