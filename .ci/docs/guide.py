@@ -71,19 +71,12 @@ def blocks(page: str) -> list[Block]:
     found = []
     for block in read(page).blocks:
         if block.language == "sh":
-            found += [
-                Block(page, number, "sh", f"{command}\n")
-                for number, command, _ in lines(block)
-            ]
+            found += [Block(page, number, "sh", f"{command}\n") for number, command, _ in lines(block)]
         else:
             found.append(Block(page, block.line, block.language or "", block.text))
     if page == README:
         rows = enumerate(map(INSTALL.match, (ROOT / page).read_text().splitlines()), 1)
-        found += [
-            Block(page, number, "sh", f"{row[1]}\n", f"docs/{row[2]}")
-            for number, row in rows
-            if row
-        ]
+        found += [Block(page, number, "sh", f"{row[1]}\n", f"docs/{row[2]}") for number, row in rows if row]
     return sorted(found, key=lambda block: block.line)
 
 
@@ -104,19 +97,14 @@ def split(every: list[Block]) -> tuple[list[Block], list[str], list[str]]:
     return (
         to_run,
         left_out,
-        [
-            f".ci/docs/guide.toml: {page} has no {start!r}"
-            for page, start in sorted(unused)
-        ],
+        [f".ci/docs/guide.toml: {page} has no {start!r}" for page, start in sorted(unused)],
     )
 
 
 # Code that the tests run ----------------------------------------------------------------------------------------------
 
 
-def run(
-    command: str, folder: Path = ROOT, environment: dict[str, str] | None = None
-) -> bool:
+def run(command: str, folder: Path = ROOT, environment: dict[str, str] | None = None) -> bool:
     """Runs a command, and prints its output if it fails."""
     print(f"$ {command}", flush=True)
     ran = subprocess.run(
@@ -154,9 +142,7 @@ class Suite:
 SUITES = (
     Suite(
         ("python", "java", "crontab", "ini", "yaml", "sh"),
-        (
-            ".ci/suites/python.sh test tests/test_{readme,docs,frameworks,migration,mixed_fencing}.py",
-        ),
+        (".ci/suites/python.sh test tests/test_{readme,docs,frameworks,migration,mixed_fencing}.py",),
         lambda: [ROOT / ".build/logs/documents.txt"],
     ),
     Suite(
@@ -175,16 +161,12 @@ SUITES = (
     Suite(("c", "cpp"), (".ci/suites/libzkcoord.sh docs",), compiled),
 )
 TESTED = {language: suite for suite in SUITES for language in suite.languages}
-SERVED = Suite(
-    (), (".ci/suites/transactions.sh",), lambda: [ROOT / ".build/logs/served.txt"]
-)
+SERVED = Suite((), (".ci/suites/transactions.sh",), lambda: [ROOT / ".build/logs/served.txt"])
 
 
 def suite_of(block: Block) -> Suite | None:
     """Returns the tests that must run a block."""
-    is_served = any(
-        text in block.code for text in EXCEPTIONS["served"].get(block.page, [])
-    )
+    is_served = any(text in block.code for text in EXCEPTIONS["served"].get(block.page, []))
     return SERVED if is_served else TESTED.get(block.language)
 
 
@@ -218,9 +200,7 @@ NEXT = {
     "-o main": "./main",
 }
 # A reader installs the work tree, also after packaging/repository.py has put the URL into the documents.
-URL = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"].get(
-    "repository", "REPOSITORY"
-)
+URL = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"].get("repository", "REPOSITORY")
 REPOSITORY = rf"\b{re.escape(URL)}\b"
 CMAKE = "cmake_minimum_required(VERSION 3.16)\nproject(reader LANGUAGES C CXX)\nadd_executable(main {})\n"
 # A workspace of its own, whatever lies in the folders above.
@@ -237,9 +217,7 @@ UNOPTIMIZED = {
 
 def copy_work_tree(folder: Path) -> None:
     """Makes a repository whose branch `main` has the files of the work tree, committed or not."""
-    listed = subprocess.check_output(
-        ["git", "ls-files", "-coz", "--exclude-standard"], cwd=ROOT, text=True
-    )
+    listed = subprocess.check_output(["git", "ls-files", "-coz", "--exclude-standard"], cwd=ROOT, text=True)
     for name in listed.split("\0"):
         if (ROOT / name).is_file():
             (folder / name).parent.mkdir(parents=True, exist_ok=True)
@@ -284,9 +262,7 @@ class Reader:
 
     def types(self, block: Block) -> bool:
         """Runs a command or builds a project, and runs the first program of the page with the result."""
-        program = self.write_program(
-            block.guide or TRIED_WITH.get(block.page, block.page)
-        )
+        program = self.write_program(block.guide or TRIED_WITH.get(block.page, block.page))
         code = re.sub(REPOSITORY, "file:///path/to/zkcoord", block.code)
         code = code.replace("/path/to/", f"{self.home}/")
         if block.language == "toml":
@@ -294,17 +270,11 @@ class Reader:
             return self.runs("cargo run")
         if block.language == "cmake":
             (self.project / "CMakeLists.txt").write_text(CMAKE.format(program) + code)
-            return self.runs(
-                "rm -rf build && cmake -B build && cmake --build build && build/main"
-            )
+            return self.runs("rm -rf build && cmake -B build && cmake --build build && build/main")
         command = code.strip()
-        following = next(
-            (program for words, program in NEXT.items() if words in command), None
-        )
+        following = next((program for words, program in NEXT.items() if words in command), None)
         folder = ROOT if command.startswith("make") else self.project
-        return self.runs(command, folder) and (
-            following is None or self.runs(following)
-        )
+        return self.runs(command, folder) and (following is None or self.runs(following))
 
     def write_program(self, page: str) -> str:
         """Writes the first program of a page into the project, and returns its name."""
@@ -318,18 +288,12 @@ class Reader:
         """Runs a command, in the project unless a folder is given, with a server as soon as one is installed."""
         if self.server is None and (self.venv / "bin/zkcoord").exists():
             program = f"{self.venv}/bin/zkcoord"
-            self.server = subprocess.Popen(
-                [program, "dev", "--memory"], stdout=subprocess.PIPE, text=True
-            )
+            self.server = subprocess.Popen([program, "dev", "--memory"], stdout=subprocess.PIPE, text=True)
             assert self.server.stdout
             print(self.server.stdout.readline(), end="")
         folder = folder or self.project
         # The installations from git share the compiled dependencies, apart from the builds of the checkout.
-        shared = (
-            {}
-            if folder == ROOT
-            else {"CARGO_TARGET_DIR": str(ROOT / ".build/guide"), **UNOPTIMIZED}
-        )
+        shared = {} if folder == ROOT else {"CARGO_TARGET_DIR": str(ROOT / ".build/guide"), **UNOPTIMIZED}
         return run(command, folder, self.environment | shared)
 
     def leaves(self) -> None:
@@ -368,40 +332,26 @@ def untested(language: str, every: list[Block]) -> list[Block]:
     """Returns the blocks of a language, and of those with the same tests, that the tests did not run."""
     suite = TESTED[language]
     code = suite.code()
-    own = [
-        block
-        for block in every
-        if suite_of(block) is suite and block.language not in COMMANDS
-    ]
+    own = [block for block in every if suite_of(block) is suite and block.language not in COMMANDS]
     return [block for block in own if not is_in(code, block)]
 
 
 def main(arguments: list[str]) -> int:
     """Checks or runs the documents, and returns the exit code."""
     started = time.monotonic()
-    to_run, left_out, wrong = split(
-        [block for page in pages() for block in blocks(page)]
-    )
+    to_run, left_out, wrong = split([block for page in pages() for block in blocks(page)])
     if arguments[:1] == ["--tested"]:
-        wrong = [
-            f"{block}: no test runs it" for block in untested(arguments[1], to_run)
-        ]
+        wrong = [f"{block}: no test runs it" for block in untested(arguments[1], to_run)]
     else:
         languages = {*TESTED, *COMMANDS}
-        wrong += [
-            f"{block}: nobody runs it"
-            for block in to_run
-            if block.language not in languages
-        ]
+        wrong += [f"{block}: nobody runs it" for block in to_run if block.language not in languages]
     if wrong or arguments[:1] in (["--check"], ["--tested"]):
         print(*wrong, sep="\n", end="\n" if wrong else "")
         return 1 if wrong else 0
     to_run = [block for block in to_run if not arguments or block.page in arguments]
     failed = run_all(to_run)
     print("Not run:", *left_out, sep="\n    ")
-    print(
-        f"guide: {len(to_run) - failed} passed, {failed} failed, {time.monotonic() - started:.0f} seconds"
-    )
+    print(f"guide: {len(to_run) - failed} passed, {failed} failed, {time.monotonic() - started:.0f} seconds")
     return 1 if failed else 0
 
 
