@@ -146,11 +146,13 @@ def test_the_locks_of_a_waiting_multi_mutex_close_a_ring(sandbox, start):
 
 
 WITHOUT_A_BLOCK = {
-    "a guard passed to a timer": "guard = mutex.acquire(); threading.Timer(600, guard.release).start(); ready(); mutex.acquire()",
+    "a guard passed to a timer": "guard = mutex.acquire(); threading.Timer(600, guard.release).start()\n"
+    "ready(); mutex.acquire()",
     "an exit stack": "stack = contextlib.ExitStack(); stack.enter_context(mutex.acquire()); ready()\n"
     "zkcoord.connect(sys.argv[1]).mutex('/lock').acquire()",
     "a child task": "async def work(c):\n async with c.mutex('/lock'):\n"
-    "  child = asyncio.create_task(c.mutex('/lock').acquire()); ready(); await asyncio.sleep(600)\nasyncio.run(in_loop(work))",
+    "  child = asyncio.create_task(c.mutex('/lock').acquire()); ready(); await asyncio.sleep(600)\n"
+    "asyncio.run(in_loop(work))",
 }
 
 
@@ -163,14 +165,16 @@ def test_a_wait_that_other_code_may_end_is_only_a_cycle(sandbox, start, source):
 
 HEALTHY = {
     "another thread": "threading.Thread(target=lambda: (time.sleep(0.1), mutex.acquire())).start()\nwith mutex: hang()",
-    "another task": "async def work(c):\n async def hold():\n  async with c.mutex('/lock'): ready(); await asyncio.sleep(600)\n"
+    "another task": "async def work(c):\n async def hold():\n"
+    "  async with c.mutex('/lock'): ready(); await asyncio.sleep(600)\n"
     " await asyncio.gather(hold(), hold())\nasyncio.run(in_loop(work))",
     # FastAPI runs a `def` dependency like this, and then gives its thread to another request.
     "a pool's thread": "import contextvars\npool = ThreadPoolExecutor(1)\n"
     "def dependency():\n with mutex: yield\n"
     "requests = [dependency(), dependency()]\npool.submit(contextvars.copy_context().run, next, requests[0]).result()\n"
     "pool.submit(contextvars.copy_context().run, next, requests[1]); ready()",
-    "a standby": "for _ in range(2): threading.Thread(target=zkcoord.connect(sys.argv[1]).election('/lock').run, args=[hang]).start()",
+    "a standby": "for _ in range(2):\n"
+    " threading.Thread(target=zkcoord.connect(sys.argv[1]).election('/lock').run, args=[hang]).start()",
 }
 
 
@@ -194,7 +198,8 @@ def test_a_semaphore_with_a_working_holder_is_not_deadlocked(sandbox, client, st
     [
         "guard = mutex.acquire()  # here\nready(); mutex.acquire()",
         "mutex.locked(lambda: (ready(), mutex.locked(print)()))()  # here",
-        "permits = client.semaphore('/lock', permits=2)\nwith permits.acquire(permits=2):  # here\n ready(); permits.acquire()",
+        "permits = client.semaphore('/lock', permits=2)\n"
+        "with permits.acquire(permits=2):  # here\n ready(); permits.acquire()",
         "job = client.once('/lock', key='a')\njob.run(lambda: (ready(), job.run(print)))  # here",
     ],
     ids=["bare", "decorators", "semaphore", "job"],

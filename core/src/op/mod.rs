@@ -238,7 +238,7 @@ impl<T: Send + 'static> Op<T> {
                 }
                 match start_deadline(self.runtime.as_ref(), self.timeout)
                     .inspect(|deadline| {
-                        self.tracked.iter_mut().for_each(|(it, _)| it.start(*deadline, is_blocking))
+                        self.tracked.iter_mut().for_each(|(it, _)| it.start(*deadline, is_blocking));
                     })
                     .and_then(|deadline| start(deadline, None))
                 {

@@ -414,7 +414,7 @@ pub(crate) async fn watch_kept_node(tracked: Arc<dyn TrackedNode>) {
     if tracked.begin_watch() {
         spawn(watch_held_node(tracked, None));
     }
-    std::future::pending().await
+    std::future::pending::<()>().await;
 }
 
 /// Sets a watch on a held node. Returns the event instead if the node is already gone or the link ends, and `None` if the node

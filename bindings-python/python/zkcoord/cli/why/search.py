@@ -131,7 +131,8 @@ class _Search:
                 return
             holder.answer = parse(data)
         except AcquireTimeout:
-            holder.problem = f"no answer in {PATIENCE:g} s: it is frozen, disconnected or closed, or its zkcoord is older than 0.3.0"
+            causes = "it is frozen, disconnected or closed, or its zkcoord is older than 0.3.0"
+            holder.problem = f"no answer in {PATIENCE:g} s: {causes}"
         except NotAuthorized:
             holder.problem = "not asked: this login may not write to the lock; use that of the holder"
         except (BadAnswer, ZkcoordError) as error:
