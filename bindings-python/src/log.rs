@@ -23,6 +23,11 @@ pub(crate) fn pass_log_to(callback: Py<PyAny>) {
     let _passed = log::set(Level::Debug, move |level, line| callback::call(&callback, (number(level), line)));
 }
 
+/// Returns whether this process passes its log on, which it does once it has connected.
+pub(crate) fn is_passed() -> bool {
+    PROCESS.load(Ordering::Relaxed) == std::process::id()
+}
+
 fn number(level: Level) -> u8 {
     match level {
         Level::Error => 40,

@@ -12,13 +12,14 @@ use pyo3::exceptions::{PyKeyboardInterrupt, PySystemExit};
 use pyo3::prelude::*;
 use zkcoord::{ErrorCode, Result};
 
+use crate::log;
 use crate::op::{Op, SLICE, none};
 
 static HAS_BEGUN: AtomicBool = AtomicBool::new(false);
 
 const DELAY: Duration = Duration::from_secs(3);
 
-/// How long an exit waits for the warning about an overrun, in case a callback of the program is stuck ahead of it.
+/// How long an exit waits for the warnings of the log, in case a callback of the program is stuck ahead of it.
 const WARNING_DELAY: Duration = Duration::from_millis(500);
 
 /// Begins the grace period of all running functions but `callers`. Returns the wait for them, if any is running.
@@ -37,22 +38,23 @@ pub(crate) fn shut_down(py: Python<'_>) -> PyResult<()> {
         let _finished_below = py.detach(|| zkcoord::shutdown().timeout(Duration::ZERO).wait());
     }
     py.detach(|| zkcoord::close_at_exit(None));
-    if drained? {
+    drained?;
+    if log::is_passed() {
         py.detach(wait_for_warnings);
     }
     check_interrupt(py)
 }
 
-/// Gives the functions on other threads their grace period. Returns whether there were any.
-fn wait_for_other_threads(py: Python<'_>) -> PyResult<bool> {
-    let Some(mut draining) = zkcoord::drain_at_exit(&[zkcoord::thread_owner()]) else { return Ok(false) };
+/// Gives the functions on other threads their grace period.
+fn wait_for_other_threads(py: Python<'_>) -> PyResult<()> {
+    let Some(mut draining) = zkcoord::drain_at_exit(&[zkcoord::thread_owner()]) else { return Ok(()) };
     while py.detach(|| draining.wait_for(SLICE)).is_none() {
         check_interrupt(py)?;
     }
-    Ok(true)
+    Ok(())
 }
 
-/// Waits for the callback thread, which may still have to print that a function has overrun its grace period.
+/// Waits for the callback thread, which may still have to log a warning, such as one that the close has just caused.
 fn wait_for_warnings() {
     let (sender, receiver) = mpsc::channel::<()>();
     zkcoord::callback::dispatch(move || drop(sender));

@@ -76,6 +76,21 @@ def test_a_turn_that_is_never_entered_warns(sandbox: Sandbox, work: str, warns: 
     assert errors.count("has ended without a report") == errors.count("job=/invoices/key=12") == warns, errors
 
 
+def test_the_exit_logs_a_warning_that_is_queued_behind_a_slow_handler(sandbox: Sandbox) -> None:
+    program = """
+        import logging, time
+        def is_kept(record):
+            if "without a report" in record.getMessage():
+                time.sleep(0.1)
+            return True
+        logging.getLogger("zkcoord").addFilter(is_kept)
+        client = zkcoord.connect(hosts)
+        turns = [client.once("/invoices", key=key).begin() for key in ("12", "13")]
+    """
+    _, errors = sandbox.run_python(program).communicate(timeout=TIMEOUT)
+    assert errors.count("has ended without a report") == 2, errors
+
+
 @pytest.mark.unix("the variable TZ")
 def test_a_schedule_that_is_due_only_in_the_zone_of_the_host_needs_tz(sandbox: Sandbox) -> None:
     local, utc = (_daily(datetime.now(zone) - timedelta(minutes=1)) for zone in (ZoneInfo("Asia/Tokyo"), UTC))
