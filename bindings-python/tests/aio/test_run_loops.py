@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import time
+from unittest.mock import AsyncMock
 
 import conftest
 import pytest
@@ -14,6 +15,13 @@ from zkcoord import aio
 @pytest.fixture(params=["election", "shards"])
 def make(request):
     return lambda client: client.election("/a") if request.param == "election" else client.shards("/a", 1)
+
+
+async def test_the_function_may_be_a_mock(client, make):
+    recipe = make(client)
+    work = AsyncMock(side_effect=lambda *_: recipe.leave())
+    await asyncio.wait_for(recipe.run(work), TIMEOUT)
+    work.assert_awaited_once()
 
 
 async def test_a_swallowed_cancellation_is_repeated_after_the_grace_period(sandbox, make):

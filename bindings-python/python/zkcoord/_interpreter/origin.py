@@ -6,6 +6,7 @@ import inspect
 import os
 import sys
 import threading
+from contextlib import suppress
 from types import CodeType, FrameType
 
 from zkcoord import _zkcoord
@@ -42,8 +43,11 @@ def call_site() -> str:
 
 def definition(fn: object) -> str:
     """Returns where a function is defined, for one that no frame of the program calls."""
-    code = getattr(inspect.unwrap(getattr(fn, "func", fn)), "__code__", None)  # type: ignore[arg-type]
-    return _text(code, code.co_firstlineno) if isinstance(code, CodeType) else ""
+    # Ignore any error, because a mock or a proxy can answer every attribute with anything.
+    with suppress(Exception):
+        code = inspect.unwrap(getattr(fn, "func", fn)).__code__  # type: ignore[arg-type]
+        return _text(code, code.co_firstlineno)
+    return ""
 
 
 def announce(site: str, *, blocks_thread: bool, may_move: bool = False) -> None:
