@@ -11,7 +11,7 @@ use crate::util::time::Instant;
 /// The servers count as unreachable once the client has been disconnected for the session timeout divided by this number.
 const UNREACHABLE_TIMEOUT_DIVISOR: u32 = 4;
 
-/// With `Allow`, a shorter timeout counts as this long, so that the ordinary delays of a healthy server do not lift the limit.
+/// With `Allow`, a call is judged by at least this timeout, so that the ordinary delays of a healthy server do not lift the limit.
 const MIN_TIMEOUT_TO_ALLOW: Duration = Duration::from_millis(200);
 
 /// The minimum interval between two warnings for rate limiters, or miss guards, with the same metrics name.
@@ -83,10 +83,10 @@ impl OnUnreachable {
 
     /// Returns whether a server is answering, for a call whose `timeout` has just passed. Such a call is refused, whatever the choice.
     pub(super) fn is_answering(self, context: &Context, timeout: Duration) -> bool {
-        context.is_answering(if self == OnUnreachable::Allow {
-            timeout.max(MIN_TIMEOUT_TO_ALLOW)
-        } else {
-            timeout
+        context.is_answering(match self {
+            // Halve it, because a call can need four round trips without any contention, and a slow server must not refuse it.
+            OnUnreachable::Allow => (timeout / 2).max(MIN_TIMEOUT_TO_ALLOW),
+            OnUnreachable::Raise | OnUnreachable::Deny => timeout,
         })
     }
 

@@ -9,8 +9,8 @@ use zkcoord_testkit::{Proxy, eventually};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
-/// Long enough for a loaded machine to deliver each response within half of it.
-const PATIENCE: Duration = Duration::from_millis(1500);
+/// Long enough for a loaded machine to deliver each response within a quarter of it.
+const PATIENCE: Duration = Duration::from_secs(3);
 
 /// A client that is too far from its server to win against a nearby writer.
 struct Distant {
@@ -107,4 +107,23 @@ fn a_server_that_is_too_slow_for_the_timeout_is_unreachable() {
     assert!(decision.allowed && decision.degraded, "{decision:?}");
     assert!(client.counter("/count").add(1).timeout(timeout).wait().unwrap_err().is_unreachable());
     proxy.hold_replies(false);
+}
+
+#[test]
+fn allow_refuses_no_call_that_only_lacks_the_time_for_its_round_trips() {
+    let Distant { client, proxy, .. } = &Distant::new();
+    create_limiter(client);
+    // A round trip takes 0.44 s. A call that waits for an earlier one needs more than two.
+    proxy.delay(Duration::from_millis(220));
+    let limiter = client.rate_limiter("/user", 10, HOUR).on_unreachable(OnUnreachable::Allow);
+    thread::scope(|scope| {
+        for _ in 0..4 {
+            scope.spawn(|| {
+                let decision = limiter.check(1).timeout(Duration::from_secs(1)).wait().unwrap();
+                assert!(decision.allowed, "{decision:?}");
+            });
+            thread::sleep(Duration::from_millis(20));
+        }
+    });
+    proxy.delay(Duration::ZERO);
 }
