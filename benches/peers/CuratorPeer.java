@@ -27,21 +27,23 @@ import org.apache.curator.retry.RetryNTimes;
 
 /** Curator as a contestant. Reads jobs from stdin and answers each with its score; see benches/README.md. */
 public final class CuratorPeer {
+    private final String hosts;
     private final CuratorFramework client;
+    /** The peers for verbs that begin with "clients-", in which each thread has a client of its own. */
+    private final List<CuratorPeer> others = new ArrayList<>();
     private final AtomicLong paths = new AtomicLong();
     private final Semaphore localMutex = new Semaphore(1);
     private final Semaphore localPermits = new Semaphore(4);
 
-    private CuratorPeer(CuratorFramework client) {
-        this.client = client;
+    private CuratorPeer(String hosts) throws InterruptedException {
+        this.hosts = hosts;
+        client = CuratorFrameworkFactory.newClient(hosts, new ExponentialBackoffRetry(100, 10));
+        client.start();
+        client.blockUntilConnected();
     }
 
     public static void main(String[] arguments) throws Exception {
-        CuratorFramework client =
-                CuratorFrameworkFactory.newClient(arguments[0], new ExponentialBackoffRetry(100, 10));
-        client.start();
-        client.blockUntilConnected();
-        CuratorPeer peer = new CuratorPeer(client);
+        CuratorPeer peer = new CuratorPeer(arguments[0]);
         ExecutorService jobs = Executors.newSingleThreadExecutor();
         System.out.println("ready");
         BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
@@ -108,7 +110,13 @@ public final class CuratorPeer {
         return score(laps, took);
     }
 
-    private Callable<Boolean> operation(String verb, String path, int number) {
+    private Callable<Boolean> operation(String verb, String path, int number) throws InterruptedException {
+        if (verb.startsWith("clients-")) {
+            while (others.size() <= number) {
+                others.add(new CuratorPeer(hosts));
+            }
+            return others.get(number).operation(verb.substring("clients-".length()), path, number);
+        }
         switch (verb) {
             case "lock":
                 return cycle(new InterProcessMutex(client, path));

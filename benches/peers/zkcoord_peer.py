@@ -1,13 +1,32 @@
 """zkcoord's Python package as a contestant."""
 
 import itertools
+import random
 import sys
+import time
 
 import zkcoord
 from contestant import Operation, serve
 
 client = zkcoord.connect(sys.argv[1])
 paths = itertools.count()
+
+
+def permit_with_pauses(verb: str, path: str) -> Operation:
+    """Returns an operation that gets one permit of a limiter, with a pause before each call."""
+    _, method, permits, pause = verb.split("-")
+    limiter = client.rate_limiter(path, permits=int(permits), per=1)
+
+    def get_permit() -> None:
+        while True:
+            time.sleep(int(pause) / 1e6 * random.uniform(0.5, 1.5))
+            if method == "acquire":
+                limiter.acquire()
+                return
+            if limiter.check().allowed:
+                return
+
+    return get_permit
 
 
 def operation_of(verb: str, path: str, number: int) -> Operation:
@@ -20,6 +39,11 @@ def operation_of(verb: str, path: str, number: int) -> Operation:
         return lambda: client.counter(f"{path}/{number}").increment(timeout=60)
     if verb == "service-lock":
         return lambda: client.mutex(f"{path}/{number}").acquire(timeout=60).release(timeout=60)
+    if verb.startswith("limit-"):
+        return permit_with_pauses(verb, path)
+    if verb == "keys":
+        keys = itertools.count()
+        return lambda: client.once(path, key=str(next(keys))).run(lambda: None)
     if verb == "permit":
         return client.rate_limiter(path, permits=100, per=3600).try_acquire
     if verb == "add":

@@ -17,6 +17,9 @@ pub(crate) struct Job {
     ///
     /// With `-new`, each operation uses a new child of `PATH`, and with `-known` one of 64. With `local-`, it takes a local lock first.
     /// A verb that begins with `one-` is a single call, timed without its release.
+    ///
+    /// `limit-acquire-PERMITS-PAUSE` and `limit-check-PERMITS-PAUSE` get one permit of a limit per second. Before each call they pause
+    /// for a random time around `PAUSE` microseconds. `keys` runs a job with each key from 0 on.
     pub(crate) verb: String,
     /// The number of threads or tasks.
     pub(crate) crew: usize,

@@ -5,6 +5,7 @@
 //! - `race.rs`, `program.rs`, `usage.rs`: the contestants' processes, the slices, and what these use
 //! - `report.rs`, `median.rs`: medians, ratios, the table and the files
 //! - `fleet.rs`, `hot.rs`: the round trips and quorum writes of a web service
+//! - `processes.rs`: many processes with one call each on one path
 //! - `counts.rs`, `memory.rs`, `permits.rs`: the parts that do not measure time
 //! - `contestant/`: the contestants written in Rust, each in its own process; the others are in `peers/`
 //! - `job.rs`, `laps.rs`: the jobs of a contestant and its scores
@@ -21,6 +22,7 @@ mod median;
 mod memory;
 mod part;
 mod permits;
+mod processes;
 mod program;
 mod race;
 mod report;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use zkcoord_testkit::ZooKeeper;
 
 use crate::workload::{WORKLOADS, Workload};
-use crate::{Result, counts, delay, fleet, hot, memory, permits, race};
+use crate::{Result, counts, delay, fleet, hot, memory, permits, processes, race};
 
 /// Some workloads, and the servers that they run on.
 #[derive(Debug)]
@@ -24,6 +24,8 @@ enum Measures {
     Fleet,
     /// The waits of several processes that add to one counter.
     Hot,
+    /// The rates of many processes that each make one call at a time.
+    Processes,
     /// The instructions and allocations of an operation.
     Counts,
     /// The memory of a client and of what it is used for.
@@ -37,9 +39,9 @@ enum Measures {
 pub(crate) struct Servers {
     pub(crate) nodes: usize,
     /// ZooKeeper's `forceSync`: a write is on the disk before it is answered.
-    force_sync: bool,
+    pub(crate) force_sync: bool,
     /// Whether the server deletes empty containers once a minute, as it does by default.
-    deletes_containers: bool,
+    pub(crate) deletes_containers: bool,
     /// The time that the network adds to each request and its answer together.
     pub(crate) round_trip: Duration,
 }
@@ -48,7 +50,7 @@ pub(crate) struct Servers {
 pub(crate) const NEAR: Servers =
     Servers { nodes: 1, force_sync: true, deletes_containers: true, round_trip: Duration::ZERO };
 
-const fn far(microseconds: u64) -> Servers {
+pub(crate) const fn far(microseconds: u64) -> Servers {
     Servers { round_trip: Duration::from_micros(microseconds), ..NEAR }
 }
 
@@ -80,6 +82,7 @@ pub(crate) const PARTS: &[Part] = &[
     speed("three-nodes", "Three servers", Servers { nodes: 3, ..NEAR }, SOME),
     Part { name: "fleet", title: "A web service", measures: Measures::Fleet },
     Part { name: "hot", title: "A hot counter", measures: Measures::Hot },
+    Part { name: "processes", title: "Many processes, 10 ms round trip", measures: Measures::Processes },
     Part { name: "counts", title: "Instructions and allocations", measures: Measures::Counts },
     Part { name: "memory", title: "Memory", measures: Measures::Memory },
     Part { name: "permits", title: "Permits over time", measures: Measures::Permits },
@@ -101,6 +104,7 @@ impl Part {
             Measures::Speed(servers, names) => run_speed(self.title, servers, names),
             Measures::Fleet => fleet::run(self.title),
             Measures::Hot => hot::run(self.title),
+            Measures::Processes => processes::run(self.title),
             Measures::Counts => counts::run(self.title),
             Measures::Memory => memory::run(self.title),
             Measures::Permits => permits::run(self.title),

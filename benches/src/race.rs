@@ -91,7 +91,10 @@ pub(crate) fn profile(contestant: &str, job: &[&str]) -> Result<()> {
     Ok(())
 }
 
-fn setting<T: FromStr<Err: std::error::Error + Send + Sync + 'static>>(name: &str, default: T) -> Result<T> {
+pub(crate) fn setting<T: FromStr<Err: std::error::Error + Send + Sync + 'static>>(
+    name: &str,
+    default: T,
+) -> Result<T> {
     match std::env::var(name) {
         Ok(text) => text.parse().map_err(|error| format!("{name}={text}: {error}").into()),
         Err(_) => Ok(default),

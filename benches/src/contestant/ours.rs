@@ -117,6 +117,10 @@ impl Contestant for Ours {
             "random-add" => laps::at_random(job, || Ok(counter().add(1).wait().map(drop)?)),
             "add-tasks" => self.tasks(job, |_, laps| add_in_a_task(counter(), laps)),
             "permits-tasks" => self.tasks(job, |_, laps| acquire_permits_in_a_task(limiter(), laps)),
+            "keys" => laps::threads(job, |_, laps| run_keys(&self.client, job, laps)),
+            verb if verb.starts_with("limit-") => {
+                laps::threads(job, |_, laps| get_permits_with_pauses(&self.client, job, laps))
+            }
             verb @ "service-local" => {
                 self.tasks(job, |_, laps| serve_key(self.client.clone(), verb.into(), job.path.clone(), laps))
             }
@@ -150,6 +154,40 @@ fn call_once(client: &Client, job: &Job, mut laps: Laps) -> Result<Laps> {
     laps.end(start);
     if let Some(guard) = guard? {
         guard.release().wait()?;
+    }
+    Ok(laps)
+}
+
+/// Runs a job with one key after the other, unless another process does.
+fn run_keys(client: &Client, job: &Job, mut laps: Laps) -> Result<Laps> {
+    let mut key = 0;
+    while let Some(start) = laps.start() {
+        if let Ok(run) = client.once(&job.path).key(key.to_string()).begin().wait()? {
+            run.succeed().wait()?;
+        }
+        laps.end(start);
+        key += 1;
+    }
+    Ok(laps)
+}
+
+/// Gets one permit of a limiter in each lap, with a pause before each call.
+fn get_permits_with_pauses(client: &Client, job: &Job, mut laps: Laps) -> Result<Laps> {
+    let [_, method, permits, pause] = job.verb.split('-').collect::<Vec<_>>()[..] else {
+        return Err(format!("ours does not {}", job.verb).into());
+    };
+    let limiter = client.rate_limiter(&job.path, permits.parse::<u64>()?, Duration::from_secs(1));
+    let pause = Duration::from_micros(pause.parse()?);
+    let call = || {
+        std::thread::sleep(pause.mul_f64(0.5 + fastrand::f64()));
+        match method {
+            "acquire" => limiter.acquire(1).wait().map(|_| true),
+            _ => limiter.check(1).wait().map(|decision| decision.allowed),
+        }
+    };
+    while let Some(start) = laps.start() {
+        while !call()? {}
+        laps.end(start);
     }
     Ok(laps)
 }
