@@ -22,8 +22,8 @@ impl Backoff {
     }
 
     /// Returns a back-off that skips the initial random pause. That pause spreads clients out, which is not needed again after
-    /// a failed attempt.
-    pub(super) fn after_failure(session_timeout: Duration) -> Backoff {
+    /// a failed attempt, or if the client has cut its own link.
+    pub(crate) fn without_spread(session_timeout: Duration) -> Backoff {
         Backoff { failures: 1, ..Backoff::new(session_timeout) }
     }
 

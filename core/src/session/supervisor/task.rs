@@ -174,7 +174,7 @@ impl Supervisor {
         let mut link = last.clone();
         link.cut();
         let (mut backoff, mut is_exiting) =
-            (Backoff::new(link.session_timeout()), self.is_exiting.subscribe());
+            (Backoff::without_spread(link.session_timeout()), self.is_exiting.subscribe());
         let mut is_over =
             pin!(select(Box::pin(nodes.unused()), Box::pin(is_exiting.wait_for(|it| *it).map(drop))));
         // Like any close, this one waits only briefly for the servers.

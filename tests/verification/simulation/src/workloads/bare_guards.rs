@@ -49,7 +49,8 @@ pub async fn stage(observer: &Caller) {
     let close = async |due| {
         client.close_as(closer).await.expect("the faults have ended");
         let took = world::now() - began;
-        check!(CloseWaitsOnlyForOtherCode, took <= due + slack && took + 20 >= due, "{took} of {due} ms");
+        let latest = due + 50 + 20 * plan.round_trip();
+        check!(CloseWaitsOnlyForOtherCode, took <= latest && took + 20 >= due, "{took} of {due} ms");
     };
     let work = async {
         sleep(step).await;
