@@ -51,7 +51,7 @@ def test_a_reload_reaches_only_the_command_and_spares_a_standby(sandbox: Sandbox
 
 
 def test_a_service_that_fails_after_a_reload_is_replaced(sandbox: Sandbox) -> None:
-    service = "trap 'echo reloaded' HUP; sleep 600 & echo $!; wait; exit 3"
+    service = "trap 'echo reloaded; exit 3' HUP; sleep 600 & echo $!; wait"
     leader = Running(sandbox, "elect", "/a", "--", "sh", "-c", service)
     worker = int(leader.line())
     leader.signal(signal.SIGHUP)
