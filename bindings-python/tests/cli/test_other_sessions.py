@@ -138,6 +138,48 @@ def test_a_daemon_that_the_cleanup_starts_is_left_alone(sandbox: Sandbox, pids: 
     assert running.line() == "SIGWINCH"
 
 
+def test_the_signal_to_an_orphan_spares_a_daemon_that_the_cleanup_is_starting(
+    sandbox: Sandbox, pids: list[int]
+) -> None:
+    # The cleanup makes the orphan once the daemon has its session, and ends once the orphan has got the signal.
+    deaf = python(
+        "signal.signal(signal.SIGTERM, lambda *_: None); os.spawnlp(os.P_WAIT, 'sleep', 'sleep', '600')"
+    )
+    cleanup = 'setsid "$@" & until [ $(cut -d" " -f6 /proc/$!/stat) = $! ]; do :; done; kill -9 $parent'
+    script = f"""
+        trap '{cleanup}; while [ -e /proc/$orphan ]; do sleep 0.02; done; exit 3' TERM
+        {shlex.join(deaf)} & parent=$!
+        until read -r orphan _ </proc/$parent/task/$parent/children; [ -n "$orphan" ]; do :; done
+        echo; wait
+    """
+    running = Running(sandbox, "lock", "/a", *shell(script))
+    running.line()
+    running.signal(signal.SIGTERM)
+    daemon = started(running, pids)
+    assert running.process.wait(TIMEOUT) == 3
+    assert signals_so_far(running, daemon) == []
+
+
+@pytest.mark.parametrize(("name", "code"), [("SIGUSR2", 0), ("SIGTERM", 143)], ids=["succeeds", "is stopped"])
+def test_a_daemon_that_starts_during_a_reload_is_left_alone(
+    sandbox: Sandbox, pids: list[int], name: str, code: int
+) -> None:
+    # As under pg_ctl, the daemon keeps its parent until it is ready, which here is after the reload.
+    service = python(
+        "import subprocess, sys\n"
+        "signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGHUP, signal.SIGUSR2])\n"
+        "starter = subprocess.Popen(sys.argv[1:]); signal.sigwait([signal.SIGHUP])\n"
+        "starter.kill(); starter.wait(); print(os.getpid()); signal.sigwait([signal.SIGUSR2])"
+    )
+    running = Running(sandbox, "lock", "/a", "--", *service, *NEW_SESSION, *SIGNAL_PRINTER)
+    daemon = started(running, pids)
+    running.signal(signal.SIGHUP)
+    started(running, pids)
+    running.signal(signal.Signals[name])
+    assert running.process.wait(TIMEOUT) == code
+    assert signals_so_far(running, daemon) == []
+
+
 @contextmanager
 def at_a_terminal(
     sandbox: Sandbox, folder: Path, pids: list[int], *command: str
@@ -174,3 +216,17 @@ def test_ctrl_c_leaves_a_daemon_alone(
         terminal.press("\x03")
         terminal.await_message("$?")
         assert is_running(daemon)
+
+
+def test_ctrl_c_leaves_the_sessions_of_a_daemon_alone(
+    sandbox: Sandbox, tmp_path: Path, pids: list[int]
+) -> None:
+    # As in a window of tmux, where a script has left a process in the background.
+    window = shlex.join([*NEW_SESSION, "sh", "-c", '(sleep 600 & echo $! >orphan); exec "$@"', "sh"])
+    script = ["sh", "-c", f'setsid -f {window} "$@"; exec sleep 600', "sh"]
+    with at_a_terminal(sandbox, tmp_path, pids, *script) as (terminal, program):
+        pids.append(int((tmp_path / "orphan").read_text()))
+        time.sleep(1.5)  # as above
+        terminal.press("\x03")
+        terminal.await_message("$?")
+        assert is_running(program)

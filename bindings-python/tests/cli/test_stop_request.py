@@ -3,9 +3,10 @@
 import os
 import signal
 import sys
+from pathlib import Path
 
 import pytest
-from conftest import TIMEOUT, Sandbox
+from conftest import TIMEOUT, Sandbox, eventually
 from process_trees import (  # noqa: F401
     COMMANDS,
     NESTED,
@@ -19,7 +20,7 @@ from process_trees import (  # noqa: F401
     started,
 )
 from zkcoord import Client
-from zkcoord_command import SIGNAL_PRINTER, Running
+from zkcoord_command import SIGNAL_PRINTER, Running, state
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")]
 
@@ -88,6 +89,92 @@ def test_a_script_with_a_trap_stops_and_cleans_up(sandbox: Sandbox, name: str) -
     assert running.line() == "began"
     running.signal(signal.SIGTERM)
     assert running.finish()[:2] == (143, "cleaned\n")
+
+
+def test_a_script_with_a_trap_stops_although_an_orphan_holds_its_output(sandbox: Sandbox) -> None:
+    # xargs dies of the signal, and passes it on to nobody.
+    step = "xargs sh -c 'echo began >&3; exec sleep 600' </dev/null"
+    script = f"trap 'echo cleaned; exit 3' TERM; exec 3>&1; output=$({step}); echo went on"
+    running = Running(sandbox, "lock", "/a", "--", "sh", "-c", script)
+    assert running.line() == "began"
+    running.signal(signal.SIGTERM)
+    assert running.finish()[:2] == (3, "cleaned\n")
+
+
+@pytest.mark.parametrize("wrapper", [[], SCRIPT, ["xargs"]], ids=["alone", "in a script", "as an orphan"])
+def test_what_the_cleanup_starts_finishes_under_the_lock(
+    sandbox: Sandbox, client: Client, pids: list[int], wrapper: list[str]
+) -> None:
+    script = shell("""sleep 600 & trap '"$@" & exit' TERM; echo; wait""")[1:]
+    running = Running(sandbox, "lock", "/a", "--json", "--", *wrapper, *script)
+    running.line()
+    running.signal(signal.SIGTERM)
+    upload = started(running, pids)
+    running.await_event("outlived")
+    assert (signals_so_far(running, upload), is_held(client)) == ([], True)
+    running.signal(signal.SIGTERM)
+    assert running.line() == "SIGTERM"
+
+
+def test_a_worker_that_starts_while_its_service_drains_gets_the_signal(
+    sandbox: Sandbox, pids: list[int]
+) -> None:
+    # As make does, this passes the signal on to the shell of its step, but not to the shell's child.
+    manager = python(
+        "import subprocess, sys\n"
+        "signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1, signal.SIGTERM]); print(os.getpid())\n"
+        "signal.sigwait([signal.SIGUSR1]); step = subprocess.Popen(sys.argv[1:])\n"
+        "signal.sigwait([signal.SIGTERM]); step.kill(); step.wait()"
+    )
+    running = Running(sandbox, "lock", "/a", "--", *SERVICE, *manager, *SCRIPT, *SIGNAL_PRINTER)
+    master, untold = started(running, pids), started(running, pids)
+    running.signal(signal.SIGTERM)
+    assert running.line() == "draining"
+    os.kill(untold, signal.SIGUSR1)
+    started(running, pids)
+    os.kill(master, signal.SIGUSR2)
+    assert running.line() == "SIGTERM"
+
+
+def test_a_step_that_starts_just_before_a_wrapper_forwards_the_signal_gets_it(
+    sandbox: Sandbox, pids: list[int]
+) -> None:
+    script = """trap '"$@" & exit' USR1; sleep 600 & echo $$; wait"""
+    running = Running(sandbox, "lock", "/a", "--", *SERVICE, *shell(script)[1:])
+    wrapper, untold = started(running, pids), started(running, pids)
+    running.signal(signal.SIGTERM)
+    assert running.line() == "draining"
+    os.kill(untold, signal.SIGUSR1)
+    started(running, pids)
+    os.kill(wrapper, signal.SIGUSR2)
+    assert running.line() == "SIGTERM"
+
+
+# Pauses after each search, so that the script has time to start its next step.
+SLOW_SEARCH = """
+import os, signal, time
+from zkcoord.cli.descendants import Descendants
+def find(self, *, is_stop=False, find=Descendants.find):
+    found = find(self, is_stop=is_stop)
+    if is_stop and len(found) == 1:
+        os.kill(self.group, signal.SIGCONT)
+        while len(find(self)) == 1: time.sleep(0.02)
+        time.sleep(0.2)
+    return found
+Descendants.find = find
+"""
+
+
+def test_a_step_that_starts_after_the_search_gets_the_signal_with_its_script(
+    sandbox: Sandbox, pids: list[int], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "sitecustomize.py").write_text(SLOW_SEARCH)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=os.pathsep)
+    running = Running(sandbox, "lock", "/a", *shell("trap 'exit 3' TERM; echo $$; kill -STOP $$; sleep 600"))
+    script = started(running, pids)
+    assert eventually(lambda: state(script) == "T")
+    running.signal(signal.SIGTERM)
+    assert running.process.wait(TIMEOUT) == 3
 
 
 def test_a_loss_signals_the_workers_at_once(sandbox: Sandbox, pids: list[int]) -> None:

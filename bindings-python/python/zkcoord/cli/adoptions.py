@@ -6,7 +6,8 @@ and the child then looks like a daemon. Only the time of the adoption differs, a
 1. While the command shares a terminal with us, we keep listing our children whose session has no other parent.
 2. A moment after a list has changed, we ask the signal monitor. If it answers before it reports a key, the list is
    older than any key, and shows only daemons.
-3. After a key, the sessions of all other children count as the command's work.
+3. After a key, the sessions that are new to the list count as the command's work. A session whose leader has another
+   parent goes with that parent, which may be a daemon such as tmux.
 """
 
 from __future__ import annotations
@@ -14,9 +15,8 @@ from __future__ import annotations
 import math
 import os
 import time
-from contextlib import suppress
 
-from zkcoord.cli.descendants import has_own_proc, session_of
+from zkcoord.cli.descendants import children_of, session_of
 from zkcoord.cli.signal_monitor import SignalMonitor
 
 # The seconds between two lists.
@@ -48,26 +48,17 @@ class Adoptions:
         """Returns the sessions of step 3."""
         return {
             session
-            for child, session in _children().items()
+            for child, session in _detached_children().items()
             # A daemon may leave us orphans too.
             if child not in self._daemons and (child == session or session not in self._daemons.values())
         }
 
 
 def _detached_children() -> dict[int, int]:
-    """Returns the children whose session's leader is gone, or is our child too."""
-    children = _children()
+    """Returns our children in other sessions whose leader is gone or is our child too, each with its session."""
+    children = {child: session_of(child) for child in children_of(os.getpid())}
     return {
         child: session
         for child, session in children.items()
-        if session in children or session_of(session) is None
+        if session and session != os.getsid(0) and (session in children or session_of(session) is None)
     }
-
-
-def _children() -> dict[int, int]:
-    """Returns our children in other sessions, each with its session. Unlike a search of ``/proc``, this is cheap."""
-    with suppress(OSError), open(f"/proc/self/task/{os.getpid()}/children", "rb") as ids:
-        if has_own_proc():
-            sessions = {child: session_of(child) for child in map(int, ids.read().split())}
-            return {child: each for child, each in sessions.items() if each and each != os.getsid(0)}
-    return {}

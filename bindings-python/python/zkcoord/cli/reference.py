@@ -62,9 +62,13 @@ On Linux, a forwarded SIGTERM, SIGINT or SIGQUIT reaches the other processes
 in two ways, and each process at most once:
 
 - The children of a shell get it with the shell, which would not pass it on.
-- Once the command has ended, any other process gets it when its parent is
-  gone. So a program that waits for children that it never tells runs on, under
-  the lock.
+- Once the command has ended, or at once if it is a shell, any other process
+  gets it when its parent is gone. So a program that waits for children that it
+  never tells runs on, under the lock.
+
+What a process starts after it has got the signal, as in a trap, does not get
+it. If a program such as sudo has passed the signal on to a shell, zkcoord
+cannot tell that shell's cleanup from its work, and signals both.
 
 Ctrl-C spreads in the same ways if the command fails because of it.
 
@@ -75,8 +79,9 @@ or has already ended.
 
 Another session counts among the descendants if its leader is the child of one
 when a signal arrives or the lock is lost, as under su -c or sudo. It goes on
-counting after that. Any other session is a daemon's, and is left alone. To
-start a daemon, use setsid -f, or let its parent exit as tmux and pg_ctl do.
+counting after that, but after a reload only if the command then fails. Any
+other session is a daemon's, and is left alone. To start a daemon, use
+setsid -f, or let its parent exit as tmux and pg_ctl do.
 Ctrl-C also stops a daemon that detaches up to a fifth of a second before the
 key, or on a busy host within milliseconds after it.
 
