@@ -39,6 +39,45 @@ def test_a_close_ends_the_standby_for_a_recurring_job(sandbox: Sandbox, client: 
         assert standby.finish() is None
 
 
+def test_a_close_before_the_scheduled_time_calls_no_job_done_that_has_never_run(client: Client) -> None:
+    job = client.once("/job", schedule=_daily(datetime.now(UTC) + timedelta(seconds=55)), tz="UTC")
+    early = Background(lambda: job.begin(timeout=3600))
+    time.sleep(1)  # nothing shows that the call has read the job
+    client.close()
+    with pytest.raises(zkcoord.ClosedError):
+        early.finish()
+
+
+def test_a_standby_that_backs_off_neither_runs_the_job_nor_loses_its_lock(
+    sandbox: Sandbox, client: Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    job = client.once("/job", every=3600, attempts=3)
+    with pytest.raises(ZeroDivisionError):
+        job.run(lambda: 1 / 0)
+    job.trigger()  # for a back-off of 20 s
+    with pytest.raises(ZeroDivisionError):
+        job.run(lambda: 1 / 0)
+    assert job.begin(timeout=0).why == "backing_off"
+
+    def record_version() -> int:
+        stat = sandbox.observer.exists(f"{sandbox.root}/job/record")
+        assert stat
+        return stat.version
+
+    before = record_version()
+    standby = Background(lambda: job.run(list))
+    assert eventually(lambda: record_version() > before)
+    standby.await_waiting(client)
+    (first,) = sandbox.children("/job/lock")
+    assert [(each.holder, each.waiters) for each in client.inspect_all("/job")] == [(None, 1)]
+    sandbox.expire_holder("/job/lock")
+    assert eventually(lambda: sandbox.children("/job/lock") not in ([], [first]))
+    job.trigger()
+    assert standby.finish() == []
+    assert client.metrics().value("zkcoord.lock.losses") == 0
+    assert "lock lost" not in caplog.text
+
+
 async def test_a_call_that_does_not_stand_by_can_wait_for_its_time(sandbox: Sandbox, client: Client) -> None:
     for path in "/blocking", "/async":
         client.once(path).run(list)

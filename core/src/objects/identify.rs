@@ -168,7 +168,8 @@ fn job(node: &Node) -> Option<ObjectInfo> {
 /// Returns the job whose last run is `run`.
 fn job_with_run(node: &Node, run: &Record, control: &Control) -> ObjectInfo {
     let contenders = node.child(once::LOCK).and_then(|lock| lock.queue.as_ref()).map_or(0, length);
-    let is_running = run.progress != Progress::Done && contenders > 0;
+    // After a failure, the holder of the mutex may be a standby that backs off.
+    let is_running = run.progress != Progress::Done && contenders > 0 && !control.has_failed(run);
     let detail = match run.progress {
         _ if is_running => "running".to_owned(),
         Progress::Running => match control.attempts_of(run) {

@@ -53,7 +53,7 @@ impl Control {
     }
 
     /// Returns whether this run is known to have failed, whoever has the mutex now.
-    pub(super) fn has_failed(&self, run: &Record) -> bool {
+    pub(crate) fn has_failed(&self, run: &Record) -> bool {
         self.attempts_of(run).is_some_and(|attempts| attempts.failed.is_some())
     }
 

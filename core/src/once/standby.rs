@@ -250,12 +250,13 @@ impl Call {
     }
 
     /// Returns the skip for a call that cannot read the job any more, from what it knew when it waited. Returns `None` if it has not
-    /// waited.
+    /// waited, or has only waited for the scheduled time of a job whose last run is not done.
     pub(super) fn last_known_skip(&self) -> Option<Skip> {
         let why = self.standby.reason?;
         let explains = |last: &Record| (last.progress == Progress::Done) == (why == SkipReason::Done);
         Some(match self.standby.last.clone().filter(explains) {
             Some(last) => last.into_skip(why),
+            None if why == SkipReason::Done => return None,
             None => {
                 let since = self.asked_at.or_else(|| Some(self.nodes.context.server_time_now()?.earliest));
                 Skip { why, by: String::new(), since: system_time(since.unwrap_or_default()) }

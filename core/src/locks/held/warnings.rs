@@ -10,12 +10,17 @@ use crate::session::Loss;
 use crate::util::stderr::{self, OnceEachProcess};
 
 impl HeldNode {
-    /// Returns the reason of a loss in metrics, or `None` if the program asked for it.
+    /// Returns the reason of a loss in metrics, or `None` if the program asked for it or it is harmless.
     pub(super) fn reason_of(&self, loss: Loss) -> Option<Reason> {
         // Don't count a deleted node as a loss if the client is closed. Closing the session deletes the node, and the node's
         // watch may fire before the lease keeper reports the close.
         let is_close = !loss.leaves_node() && self.session.is_closed();
-        loss.reason().filter(|_| !is_close)
+        loss.reason().filter(|_| !is_close && !self.is_loss_harmless.load(Ordering::Acquire))
+    }
+
+    /// Sets whether the holder only waits, so that a loss interrupts no work and is neither counted nor logged.
+    pub(crate) fn set_loss_harmless(&self, is_harmless: bool) {
+        self.is_loss_harmless.store(is_harmless, Ordering::Release);
     }
 
     /// Logs the loss, once for each node.
