@@ -23,14 +23,17 @@ const sites = new Map<string, string>()
  */
 export function callSite(callee: (...given: never[]) => unknown): string {
   const [caller, limit] = [{} as { stack?: unknown }, Error.stackTraceLimit]
+  let stack: unknown
   // With frozen intrinsics, an assignment would throw.
   Reflect.set(Error, 'stackTraceLimit', FRAMES + 1)
   try {
     Error.captureStackTrace(caller, callee)
+    stack = caller.stack
+  } catch {
+    // The program's `Error.prepareStackTrace` has failed, which must not fail the call.
   } finally {
     Reflect.set(Error, 'stackTraceLimit', limit)
   }
-  const { stack } = caller
   if (typeof stack !== 'string') return ''
   let site = sites.get(stack)
   if (site === undefined) {

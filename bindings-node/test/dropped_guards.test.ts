@@ -20,3 +20,13 @@ scenario('a guard that is collected unreleased warns once for its line, and keep
   assert.equal(errors.match(/ZKCOORD_GUARD_DROPPED/g)?.length, 1, errors)
   assert.match(errors, /acquired at .*:\d+ in forget/)
 })
+
+scenario('an acquire works although the program cannot format a stack', async ({ hosts }) => {
+  const program = `
+    Error.prepareStackTrace = () => { throw new Error('no stack') }
+    await (await mutex.acquire()).release()
+    console.log('released')
+    await client.close()`
+  const { output, errors } = await run(hosts, program).ended
+  assert.equal(output, 'released\n', errors)
+})
