@@ -2161,8 +2161,8 @@ ZKCOORD_API void zkcoord_multi_mutex_free(zkcoord_multi_mutex *mutex);
 /* The semaphore ---------------------------------------------------------------------------------------------------- */
 
 /**
- * A semaphore: a number of permits that all clients of the ensemble share, granted in order of arrival. A request for
- * many permits is not overtaken by requests for few.
+ * A semaphore: a number of permits that all clients of the ensemble share. Callers wait in order of arrival. A request for
+ * many permits is never delayed by later requests for few.
  *
  * All clients that share the path must use the same number of permits. The first grant stores it in the node, as
  * Curator's SharedCount would. The nodes are those of Curator's InterProcessSemaphoreV2.

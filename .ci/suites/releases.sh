@@ -67,6 +67,7 @@ shares_paths() {
         cp "$sources/target/debug/lib_zkcoord.so" "$packages/zkcoord/_zkcoord.abi3.so" &&
         python $folder/upgrade.py "$packages" &&
         python $folder/upgrade_mixed.py "$packages" &&
+        python $folder/upgrade_semaphore.py "$packages" &&
         PYTHONPATH=tests/kit/python python $folder/upgrade_jobs.py "$packages"
 }
 

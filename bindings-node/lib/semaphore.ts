@@ -1,4 +1,4 @@
-// A semaphore: a number of permits, granted in order of arrival.
+// A semaphore: a number of permits that all clients share.
 
 import type { Lock as NativeLock } from '../native.cjs'
 import { type AcquireOptions, acquireOptions } from './acquire_options.js'
@@ -30,7 +30,7 @@ export interface SemaphoreOptions {
 /**
  * A semaphore at a path. Made by {@link Client.semaphore}.
  *
- * Permits are granted in order of arrival. A waiter for many permits is not overtaken by later waiters for few. Works with
+ * Callers wait in order of arrival. A waiter for many permits is never delayed by later waiters for few. Works with
  * Curator's `InterProcessSemaphoreV2`.
  */
 export class Semaphore {

@@ -43,8 +43,6 @@ def test_holders_and_waiters_are_listed_and_another_number_is_refused(
     semaphore = client.semaphore("/s", 3)
     assert semaphore.inspect() == []
     with semaphore.acquire(permits=3):
-        # The holder leaves the gate in the background.
-        sandbox.await_children("/s/locks", 0)
         waiter = Background(lambda: sandbox.client().semaphore("/s", 3).acquire().release())
         sandbox.await_children("/s/locks", 1)
         assert [one.role for one in semaphore.inspect(timeout=20)] == ["holder"] * 3 + ["waiter"]

@@ -267,7 +267,7 @@ private:
     Mutex read_, write_;
 };
 
-/** A number of permits that all clients share, granted in order of arrival. */
+/** A number of permits that all clients share. Callers wait in order of arrival. */
 class Semaphore : public detail::AsyncHandle<zkcoord_semaphore, zkcoord_semaphore_free> {
 public:
     /**

@@ -366,7 +366,6 @@ static void permits_are_counted() {
     CHECK(!named(theirs.try_acquire(2)) && throws(Status::timeout, [&] { (void)theirs.acquire(2, 200ms); }));
     auto second = theirs.try_acquire();
     CHECK(second && second->token() > first.token() && !named(mine.try_acquire(1, 30s)));
-    // A holder leaves the gate in the background.
     EVENTUALLY(theirs.inspect(30s).contenders.size() == 2);
     const auto queue = theirs.inspect(30s);
     CHECK(queue.contenders.size() == 2 && queue.contenders[1].is_holder && queue.warnings.empty());

@@ -18,8 +18,8 @@ class Semaphore(SemaphoreOperations, Lock):
 
     All clients of the path must give the same number of permits. The first grant stores it, as Curator's
     ``SharedCount`` would, and a client that gives another number gets :class:`~zkcoord.InvalidArgument`. To change it,
-    set the counter at the path: ``client.counter(path, format="i32").set(number)``. Permits are granted in order of
-    arrival; requests for few permits do not overtake a request for many. On the same path it works with Curator's
+    set the counter at the path: ``client.counter(path, format="i32").set(number)``. Callers wait in order of
+    arrival; later requests for few permits never delay a request for many. On the same path it works with Curator's
     ``InterProcessSemaphoreV2``.
 
     ``with semaphore as guard:`` is short for ``with semaphore.acquire() as guard:``.
@@ -54,8 +54,8 @@ class Semaphore(SemaphoreOperations, Lock):
             on_queued: A function that is called with the position in the queue.
 
         Returns:
-            One guard for all of them. Its token grows from one grant to the next. As other clients hold permits too, a
-            larger token does not mean that the holder of a smaller one has released its permits.
+            One guard for all of them. Its token is unique, but cannot fence: other clients hold permits too, and a
+            later grant can have a smaller token.
 
         Raises:
             InvalidArgument: ``permits`` is out of range, or the semaphore has another number of permits.

@@ -79,8 +79,6 @@ def test_holders_are_counted_for_each_kind(sandbox: Sandbox, client: Client) -> 
         sandbox.client().rw_lock("/rw").read,
         client.semaphore("/gpus", permits=5).acquire(permits=3),
     ):
-        # The holder leaves the gate in the background.
-        sandbox.await_children("/gpus/locks", 0)
         out = call(sandbox, "metrics", "/").out
     for kind, path, holders in (("rw_lock", "/rw", 2), ("semaphore", "/gpus", 3)):
         found = of_object(out, kind, path)

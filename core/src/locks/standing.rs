@@ -10,8 +10,6 @@ use crate::error::Result;
 pub(crate) struct Standing {
     /// The number of waiters ahead, not counting holders. Far back in a queue, it may be an upper bound.
     pub(crate) waiters: usize,
-    /// Whether the nearest contender ahead is of the same client.
-    pub(crate) follows_own: bool,
 }
 
 /// A callback that runs whenever an attempt learns its standing. If it returns an error, the attempt fails.

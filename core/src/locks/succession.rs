@@ -11,16 +11,13 @@
 //!    have asked for the lock.
 //! 3. In all other cases, the successor lists the queue: when the node before it is deleted in another way or is downgraded, and
 //!    when the transaction fails.
-//! 4. The holder may do the work for which its successors want the lock, in its own transaction ([`OwnPosition::claim`]). That
-//!    also deletes their nodes, and the holder notifies them. Semaphores use this to grant several callers at once.
-//! 5. If the client's next node is not adjacent but [near](MAX_GAP), the creates of further attempts are deferred, as they are
+//! 4. If the client's next node is not adjacent but [near](MAX_GAP), the creates of further attempts are deferred, as they are
 //!    after step 2 (`session/group_commit/succession.rs`). They are then sent together, and get consecutive numbers. So while
 //!    several processes contend, each soon gets the lock for all its waiting threads in a row, which halves the requests.
-//! 6. A successor starts to watch its own node after [`WATCH_AFTER`], or later if it is [far](MAX_AHEAD_TO_WATCH) back in the
+//! 5. A successor starts to watch its own node after [`WATCH_AFTER`], or later if it is [far](MAX_AHEAD_TO_WATCH) back in the
 //!    queue. It never watches its predecessor's node, because the predecessor's attempt or guard notifies it within the process.
 //!    That notice also wakes a successor without a watch if its own node or its session is gone.
 
-use std::any::Any;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU32, Ordering};
@@ -53,7 +50,7 @@ pub(crate) const POSITION_POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// each of them listed the queue, the bytes would grow with the square of its length.
 const ESTIMATE_FOR: Duration = Duration::from_secs(1);
 
-/// The client's next node is expected to get the lock soon if its sequence number is at most this far behind (step 5). This is
+/// The client's next node is expected to get the lock soon if its sequence number is at most this far behind (step 4). This is
 /// roughly the number of times that a lock changes hands while a create is deferred.
 const MAX_GAP: i32 = 8;
 
@@ -93,13 +90,8 @@ pub(crate) struct OwnPosition {
     /// An upper bound for the number of contenders ahead. 0 once the node holds the lock.
     ahead: AtomicU32,
     next: Mutex<Next>,
-    /// `true` once the holder has claimed this attempt's work, and will delete its node (step 4).
-    is_claimed: AtomicBool,
     is_downgraded: AtomicBool,
 }
-
-/// Work that a waiting attempt lets the lock's holder do on its behalf (step 4). The recipe that uses the lock downcasts it.
-pub(crate) type DelegatedWork = Arc<dyn Any + Send + Sync>;
 
 /// The client's next node behind a position.
 #[derive(Debug)]
@@ -114,11 +106,9 @@ enum Next {
 
 /// An attempt that waits directly behind another attempt of the same client.
 #[derive(Debug)]
-pub(crate) struct Waiter {
+struct Waiter {
     position: Weak<OwnPosition>,
-    pub(crate) node: Created,
-    /// The work that the holder may do on this attempt's behalf (step 4), if any.
-    pub(crate) work: Option<DelegatedWork>,
+    node: Created,
     on_standing: Option<OnStanding>,
     sender: oneshot::Sender<Notice>,
 }
@@ -128,8 +118,6 @@ pub(crate) struct Waiter {
 pub(crate) enum Notice {
     /// The successor now holds the lock.
     Granted,
-    /// The holder has done the successor's work, and deleted the successor's node.
-    Completed,
     /// The successor must list the queue to find out.
     Unclear,
 }
@@ -139,15 +127,6 @@ pub(crate) struct GrantReceiver {
     number: i32,
     before: Weak<OwnPosition>,
     notice: oneshot::Receiver<Notice>,
-}
-
-/// The successors whose work the holder has taken over (step 4). If this is dropped before the work is complete, they wake up and
-/// list the queue.
-#[derive(Debug)]
-pub(crate) struct Claimed {
-    pub(crate) waiters: Vec<Waiter>,
-    /// The client's next node behind the last claimed successor.
-    next: Next,
 }
 
 impl Successions {
@@ -161,11 +140,6 @@ impl OwnPositions {
     /// too.
     pub(crate) fn has_waiter(&self) -> bool {
         self.last.lock().upgrade().is_some_and(|last| last.ahead() > 0)
-    }
-
-    /// Returns whether another attempt of this client has a node in the directory, or is creating one.
-    pub(crate) fn is_shared(self: &Arc<OwnPositions>) -> bool {
-        Arc::strong_count(self) > 1
     }
 
     /// Notes that a listing has just shown this many holders.
@@ -196,7 +170,6 @@ impl OwnPositions {
         node: &Created,
         number: i32,
         identity: Arc<str>,
-        work: Option<DelegatedWork>,
         on_standing: Option<OnStanding>,
     ) -> (Arc<OwnPosition>, Option<GrantReceiver>) {
         let position = Arc::new(OwnPosition {
@@ -205,7 +178,6 @@ impl OwnPositions {
             identity,
             ahead: AtomicU32::new(1),
             next: Mutex::new(Next::Free),
-            is_claimed: AtomicBool::new(false),
             is_downgraded: AtomicBool::new(false),
         });
         let before = std::mem::replace(&mut *self.last.lock(), Arc::downgrade(&position)).upgrade();
@@ -213,7 +185,7 @@ impl OwnPositions {
         let receiver = before.and_then(|before| {
             let distance = (number - before.number) as usize;
             position.note_ahead(before.ahead() + distance);
-            before.set_next(&position, node, work, on_standing)
+            before.set_next(&position, node, on_standing)
         });
         (position, receiver)
     }
@@ -225,7 +197,6 @@ impl OwnPosition {
         self: &Arc<OwnPosition>,
         position: &Arc<OwnPosition>,
         node: &Created,
-        work: Option<DelegatedWork>,
         on_standing: Option<OnStanding>,
     ) -> Option<GrantReceiver> {
         let mut next = self.next.lock();
@@ -238,41 +209,10 @@ impl OwnPosition {
         *next = Next::Successor(Waiter {
             position: Arc::downgrade(position),
             node: node.clone(),
-            work,
             on_standing,
             sender,
         });
         Some(GrantReceiver { number: position.number, before: Arc::downgrade(self), notice })
-    }
-
-    /// Takes over the work of consecutive successors, stopping at the first whose work `accepted` rejects (step 4).
-    pub(crate) fn claim(&self, mut accepted: impl FnMut(&DelegatedWork) -> bool) -> Claimed {
-        let (mut waiters, mut next) = (Vec::new(), self.close());
-        while let Next::Successor(waiter) = &next
-            && let Some(position) = waiter.position.upgrade()
-            && waiter.work.as_ref().is_some_and(&mut accepted)
-        {
-            position.is_claimed.store(true, Ordering::Release);
-            if let Next::Successor(waiter) = std::mem::replace(&mut next, position.close()) {
-                waiters.push(waiter);
-            }
-        }
-        Claimed { waiters, next }
-    }
-
-    /// Notifies the claimed successors that their work is done (step 4). The node after the last of them becomes this position's
-    /// next.
-    pub(crate) fn complete(&self, claimed: Claimed) {
-        *self.next.lock() = claimed.next;
-        for waiter in claimed.waiters {
-            let _gave_up = waiter.sender.send(Notice::Completed);
-        }
-    }
-
-    /// Returns whether the lock's holder has taken over this attempt's work. The holder then deletes the attempt's node and
-    /// notifies it.
-    pub(crate) fn is_claimed(&self) -> bool {
-        self.is_claimed.load(Ordering::Acquire)
     }
 
     pub(crate) fn positions(&self) -> &OwnPositions {
@@ -295,7 +235,7 @@ impl OwnPosition {
             _ => None,
         };
         // Ignore an error. The successor was accepted when it queued, and the queue ahead of it only gets shorter.
-        drop(on_standing.map(|on_standing| on_standing.call(Standing { waiters, follows_own: true })));
+        drop(on_standing.map(|on_standing| on_standing.call(Standing { waiters })));
     }
 
     /// Returns how many contenders are ahead at most.
@@ -336,7 +276,7 @@ impl OwnPosition {
         drop(self.close());
     }
 
-    /// Tries to pass the lock from the just released `node` to its successor (steps 2, 3 and 5). Returns `true` if that deleted
+    /// Tries to pass the lock from the just released `node` to its successor (steps 2 to 4). Returns `true` if that deleted
     /// `node`. Otherwise the caller must delete it.
     pub(crate) async fn pass_on(&self, session: &Session, node: &Arc<str>) -> bool {
         // Record the release before sending the delete, whose watch event may arrive before its response.
@@ -357,7 +297,7 @@ impl OwnPosition {
                 }
                 return true;
             }
-            // Keep deferring creates (step 5).
+            // Keep deferring creates (step 4).
             (Next::NotAdjacent(position), Some(_))
                 if position.upgrade().is_some_and(|position| position.number - self.number <= MAX_GAP) =>
             {

@@ -12,7 +12,7 @@
 //!    that a busy worker cannot delay it.
 //!
 //! A node is [provisional](LeaseKeeper::set_provisional) if an acquire holds it only as a step towards its grant, like the
-//! internal lock (the gate) of a semaphore. No user code relies on that node yet, so it is not lost when the lease ends, and
+//! first locks of a multi-mutex. No user code relies on that node yet, so it is not lost when the lease ends, and
 //! the acquire keeps its place.
 
 use std::any::Any;

@@ -59,6 +59,7 @@ mod scenarios;
 mod seat_costs;
 mod seats;
 mod semaphore;
+mod semaphore_passing;
 mod semaphore_together;
 mod server_versions;
 mod shards;

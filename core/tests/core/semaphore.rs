@@ -147,8 +147,6 @@ fn a_waiter_acquires_after_an_outage_longer_than_its_lease() {
     let proxy = sandbox.proxy();
     let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
     let taken = sandbox.client().semaphore("/sem", 1).acquire(1).wait().unwrap();
-    // The holder leaves the gate in the background.
-    sandbox.await_children("/sem/locks", 0);
     let probe = client.mutex("/probe").acquire().wait().unwrap();
     let mut waiting = client.semaphore("/sem", 1).acquire(1);
     assert!(is_waiting(&mut waiting));

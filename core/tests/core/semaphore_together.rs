@@ -1,15 +1,15 @@
-//! Permits that one caller takes for the next callers of its client too.
+//! Callers of one client that get their permits in one transaction.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use crate::support::{
-    OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, granted, is_waiting, settle, started, while_paused,
+    OUTLASTING_SESSION, Sandbox, TIMEOUT, all_at_once, is_waiting, settle, started, while_paused,
 };
 use zkcoord::{Client, Guard, Op as Pending};
 use zkcoord_testkit::{Direction, Op, eventually};
 
-/// Each alone takes at least six requests.
+/// Each alone takes six requests.
 #[test]
 #[ignore = "needs a quiet machine"]
 fn timed_callers_of_one_client_get_their_permits_together() {
@@ -42,8 +42,6 @@ fn permits_for_several_callers_are_granted_once_and_in_order() {
     let (client, other) = (sandbox.client_through(&proxy), sandbox.client());
     for lost in ["nothing", "reply", "request", "caller"] {
         let all = other.semaphore("/sem", 4).acquire(4).timeout(TIMEOUT).wait().unwrap();
-        // The holder leaves the gate in the background.
-        sandbox.await_children("/sem/locks", 0);
         let mut waiting = Vec::new();
         for (number, wanted) in [1, 1, 2, 1].into_iter().enumerate() {
             let mut acquiring = client.semaphore("/sem", 4).acquire(wanted).timeout(TIMEOUT);
@@ -52,7 +50,7 @@ fn permits_for_several_callers_are_granted_once_and_in_order() {
             settle(&client);
             waiting.push(acquiring);
         }
-        // By then the first caller has counted the permits, and the others watch their nodes.
+        // By then the permits are counted, and the first caller watches its node.
         assert!(waiting[3].wait_for(Duration::from_millis(300)).is_none());
         let rule = match lost {
             "reply" => Some(proxy.swallow_reply(Op::Multi, 1)),
@@ -85,15 +83,13 @@ fn permits_for_several_callers_are_granted_once_and_in_order() {
 /// Returns two callers of one client at the gate, who want one and two of three permits, and the guard of all three.
 fn two_callers(sandbox: &Sandbox, client: &Client) -> (Guard, [Pending<Guard>; 2]) {
     let all = sandbox.client().semaphore("/sem", 3).acquire(3).wait().unwrap();
-    // The holder leaves the gate in the background.
-    sandbox.await_children("/sem/locks", 0);
     let mut callers = [1, 2].map(|wanted| client.semaphore("/sem", 3).acquire(wanted).timeout(TIMEOUT));
     for (number, caller) in callers.iter_mut().enumerate() {
         assert!(is_waiting(caller));
         sandbox.await_children("/sem/locks", number + 1);
         settle(client);
     }
-    // The second one watches its node by then.
+    // The first one watches its node by then.
     std::thread::sleep(Duration::from_millis(400));
     (all, callers)
 }
@@ -110,9 +106,9 @@ fn permits_for_another_caller_arrive_after_a_lost_connection() {
     all.release().wait().unwrap();
     assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.is_request(Op::Multi))));
     proxy.hold_replies(true);
-    sandbox.await_children("/sem/locks", 1);
+    sandbox.await_children("/sem/locks", 0);
     sandbox.await_children("/sem/leases", 3);
-    // Neither the answer nor the end of the second caller's node at the gate has arrived.
+    // Neither the answer nor the end of the first caller's node at the gate has arrived.
     proxy.cut();
     proxy.delay(Duration::ZERO);
     proxy.hold_replies(false);
@@ -208,23 +204,4 @@ fn tries_get_free_permits_together() {
     let counts =
         counts.filter(|frame| frame.path.as_ref().is_some_and(|path| path.ends_with("/leases"))).count();
     assert!(counts < TRIES / 4, "the permits were counted {counts} times");
-}
-
-#[test]
-fn calls_behind_another_client_queue_together_unless_permits_are_short() {
-    let sandbox = Sandbox::new();
-    let (client, other) = (sandbox.client(), sandbox.client());
-    for (path, held, queued) in [("/free", 1, 1), ("/short", 9, 4)] {
-        let permits = other.semaphore(path, 9).acquire(held).wait().unwrap();
-        let gate_path = format!("{path}/locks");
-        let gate = other.mutex(&gate_path).acquire().wait().unwrap();
-        let semaphore = client.semaphore(path, 9);
-        let mut calls = [(); 4].map(|()| semaphore.acquire(1));
-        assert!(calls.iter_mut().all(is_waiting));
-        sandbox.await_children(&gate_path, 1 + queued);
-        let late = semaphore.acquire(1).timeout(Duration::from_millis(500)).wait().unwrap_err();
-        assert!(!late.is_unreachable(), "{late}");
-        drop((permits, gate));
-        assert!(calls.each_mut().map(granted).is_sorted_by(|a, b| a.token() < b.token()));
-    }
 }

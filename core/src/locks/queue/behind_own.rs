@@ -22,12 +22,6 @@ impl Queued<'_> {
         Ok(match notice {
             Notice::Granted if self.session.is_confirmed() => State::Granted,
             Notice::Granted | Notice::Unclear => State::Listing,
-            Notice::Completed => {
-                // Mark the node as gone here, because the response to the transaction that deleted it may have been lost.
-                self.session.ephemerals().note_gone(&self.own.path);
-                self.attempt.own_node = None;
-                State::Ended
-            }
         })
     }
 
@@ -54,7 +48,7 @@ impl Queued<'_> {
 
     /// Waits with a watch on the own node.
     async fn wait_watched(&mut self, receiver: &mut GrantReceiver) -> Result<Notice, Interruption> {
-        let ended = loop {
+        loop {
             let watched = tokio::select! {
                 // Poll `watch_own` first, so that a watch that the server has already set is stored and later passed to the
                 // guard.
@@ -71,18 +65,12 @@ impl Queued<'_> {
                 }
                 Ok(Ok(())) => match self.watches.notice_or_event(receiver).await {
                     Ok(notice) => return Ok(notice),
-                    Err(WatchEvent::Deleted) => break Interruption::Requeue,
+                    Err(WatchEvent::Deleted) => return Err(Interruption::Requeue),
                     // Watch again. Either another client has asked for the lock, or the connection was lost.
                     Err(WatchEvent::Changed | WatchEvent::LinkEnded) => {}
                 },
-                Ok(Err(ended)) => break ended,
+                Ok(Err(ended)) => return Err(ended),
             }
-        };
-        // The node or its session is gone. If the holder has taken over this attempt's work, it deletes the node on purpose, so
-        // wait for its notice instead of queueing again.
-        match self.attempt.own_position().is_some_and(|position| position.is_claimed()) {
-            true => Ok(receiver.await),
-            false => Err(ended),
         }
     }
 

@@ -86,38 +86,14 @@ impl Blocker {
         }
     }
 
-    /// Returns whether the attempt is known to be behind another contender.
-    pub(crate) fn is_known(&self) -> bool {
-        self.predecessor.lock().is_some()
-    }
-
-    /// Returns how many of the contenders with these names are ahead, including the predecessor.
-    pub(crate) fn ahead_in(&self, names: &[String]) -> usize {
-        let Some(last) = self.predecessor.lock().as_ref().map(|predecessor| predecessor.sequence) else {
-            return 0;
-        };
-        let contenders = names.iter().filter_map(|name| ContenderName::parse(name));
-        contenders.filter(|contender| contender.sequence <= last).count()
-    }
-
     /// Returns why the attempt waits: `held by web-2:4711` if the predecessor is the only contender ahead.
     pub(crate) fn reason(&self, context: &Context) -> WaitReason {
-        self.describe(context, true)
-    }
-
-    /// Like [`reason`](Self::reason), but never says "held by". This is for a semaphore's internal mutex, whose holder is itself
-    /// only waiting for permits.
-    pub(crate) fn queue_reason(&self, context: &Context) -> WaitReason {
-        self.describe(context, false)
-    }
-
-    fn describe(&self, context: &Context, name_holder: bool) -> WaitReason {
         if !is_connected(context) {
             return WaitReason::NOT_CONNECTED;
         }
         match &*self.predecessor.lock() {
             None => WaitReason::NO_ANSWER,
-            Some(Predecessor { name, is_holder: true, is_of_this_client, .. }) if name_holder => {
+            Some(Predecessor { name, is_holder: true, is_of_this_client, .. }) => {
                 let whose = if *is_of_this_client { " (this client)" } else { "" };
                 WaitReason::contended(format!("held by {name}{whose}"))
             }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use futures_util::future::{Either, OptionFuture, join};
+use futures_util::future::{OptionFuture, join3};
 
 use super::blocker::identity;
 use super::call_order::Place;
-use super::node_name::{ContenderName, Kind, prefix};
+use super::node_name::{ContenderName, Kind, gate_prefix, prefix};
 use super::order;
 use super::own_node::{NodeState, OwnNode};
 use super::position::is_sequence_exhausted;
@@ -57,7 +57,7 @@ impl LockAttempt {
             return Ok(State::Listing);
         }
         if let Some(on_standing) = &self.on_standing {
-            on_standing.call(Standing { waiters, follows_own: true })?;
+            on_standing.call(Standing { waiters })?;
         }
         Ok(State::BehindOwn(receiver))
     }
@@ -73,7 +73,7 @@ impl LockAttempt {
     /// Returns the registry of this client's nodes in the lock's directory (`locks/succession.rs`). Returns `None` if this
     /// attempt does not take part in succession.
     fn own_positions(&self, session: &Session) -> Option<Arc<OwnPositions>> {
-        let registers = self.has_succession && !self.retry.is_never();
+        let registers = self.has_succession && self.gate.is_none() && !self.retry.is_never();
         registers.then(|| self.context.shared::<Successions>().positions(session, &self.directory))
     }
 
@@ -85,13 +85,8 @@ impl LockAttempt {
         if is_sequence_exhausted(sequence) {
             return None;
         }
-        let (position, receiver) = positions.register(
-            own,
-            sequence,
-            self.identity.clone(),
-            self.work.clone(),
-            self.on_standing.clone(),
-        );
+        let (position, receiver) =
+            positions.register(own, sequence, self.identity.clone(), self.on_standing.clone());
         if let Some(before) = receiver.as_ref().and_then(GrantReceiver::identity) {
             let shown = identity(before.as_bytes()).unwrap_or_default();
             // Reuse the predecessor's string if it is unchanged, so that thousands of waiters share one allocation.
@@ -114,22 +109,22 @@ impl LockAttempt {
         positions: Option<&Arc<OwnPositions>>,
         place: Option<&Place>,
     ) -> Result<Option<(Created, Option<View>)>, Interruption> {
-        let lists = !positions.is_some_and(|positions| self.skips_listing(positions));
+        let lists = self.gate.is_none() && !positions.is_some_and(|positions| self.skips_listing(positions));
         // Defer the create if another attempt of this client will soon hold the lock, so that it can be sent with that attempt's
-        // release. Don't defer a semaphore's create, because the holder can grant permits in one transaction only to callers that
-        // are already queued.
-        let is_deferred =
-            !lists && self.work.is_none() && positions.is_some_and(|positions| positions.regains_lock_soon());
+        // release.
+        let is_deferred = !lists && positions.is_some_and(|positions| positions.regains_lock_soon());
         let grouping = match self.kind {
             _ if is_deferred => Grouping::Deferred,
             Kind::Read => Grouping::Shared,
-            // The holder serves a semaphore's callers only as far as their numbers are consecutive.
-            _ if self.work.is_some() && positions.is_some_and(OwnPositions::is_shared) => Grouping::Alone,
             _ => Grouping::Separate,
         };
         // Use a new uuid for each create, because a server may still apply an earlier create that this attempt has given up on
         // (`session/orphans/late_creates.rs`).
-        let name_prefix = prefix(self.context.uuids().next(), self.scheme.unwrap_or_default(), self.kind);
+        let uuid = self.context.uuids().next();
+        let name_prefix = match &self.gate {
+            Some(gate) => gate_prefix(uuid, gate.permits),
+            None => prefix(uuid, self.scheme.unwrap_or_default(), self.kind),
+        };
         // Delete this client's lost nodes first, so that the attempt does not queue behind them.
         drop(session.delete_lost_in(link, &self.directory));
         let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
@@ -138,17 +133,22 @@ impl LockAttempt {
         let create =
             link.create_grouped(self.directory.child(&name_prefix), self.identity.clone(), grouping, search);
         // Hold the later calls back only if they must wait for this one anyway. Readers and a semaphore's callers need not.
-        if create.expects_new_directory() && self.kind != Kind::Read && self.work.is_none() {
+        if create.expects_new_directory() && self.kind != Kind::Read && self.gate.is_none() {
             place.inspect(|place| place.hold_back_crowd());
         }
         let lists = lists && !create.expects_new_directory();
-        let listing = lists.then(|| match &mut self.read_ahead {
-            None => Either::Left(link.children_grouped(&self.directory)),
-            Some(reads) => Either::Right(Box::pin(reads.list(link, &self.directory, create.sent()))),
+        let listing = lists.then(|| link.children_grouped(&self.directory));
+        let on_sent = self.gate.as_ref().filter(|_| !create.expects_new_directory()).map(|gate| {
+            let sent = create.sent();
+            Box::pin(async move {
+                sent.await;
+                (gate.on_sent)(session);
+            })
         });
         let state = NodeState::Pending { name_prefix, create };
         let node = self.own_node.insert(OwnNode { session: session.clone(), state, position: None });
-        let (created, names) = join(node.answer(), OptionFuture::from(listing)).await;
+        let (created, names, _) =
+            join3(node.answer(), OptionFuture::from(listing), OptionFuture::from(on_sent)).await;
         let created = match created {
             Ok((created, levels @ 1..)) => {
                 self.created_directories = levels;

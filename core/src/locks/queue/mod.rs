@@ -39,6 +39,7 @@ mod blocker;
 mod call_order;
 mod enqueue;
 mod gap;
+mod gate;
 pub(crate) mod inspect;
 pub(crate) mod node_name;
 mod order;
@@ -47,7 +48,6 @@ pub(crate) mod position;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
 mod queued;
-mod read_ahead;
 mod watches;
 
 use std::sync::Arc;
@@ -57,7 +57,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::locks::acquire::{self, Attempt};
 use crate::locks::guard::Guard;
 use crate::locks::standing::{OnStanding, Standing};
-use crate::locks::succession::{DelegatedWork, GrantReceiver, OwnPosition};
+use crate::locks::succession::{GrantReceiver, OwnPosition};
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, Retry};
 use crate::path::{ZnodePath, name_of};
@@ -65,13 +65,12 @@ use crate::session::{Fault, Names, Refusal, Search, Session, SharedListing, Wait
 
 pub(crate) use blocker::{Blocker, identity, is_connected};
 use call_order::{Place, Ticket};
+pub(crate) use gate::Gate;
 pub(crate) use inspect::without_lookalikes;
 use inspect::{Contender, Queue};
-use node_name::{Kind, Scheme};
-pub(crate) use order::first_contender;
+use node_name::{ContenderName, Kind, Scheme};
 use own_node::OwnNode;
 use queued::Queued;
-pub(crate) use read_ahead::ReadAhead;
 use watches::{Ahead, Watches};
 
 /// One attempt to acquire a lock. Dropping it leaves the queue, in the background.
@@ -87,7 +86,8 @@ pub(crate) struct LockAttempt {
     pub(crate) search: Search,
     /// The number of directories that were created in one transaction with the attempt's latest node.
     pub(crate) created_directories: usize,
-    pub(crate) read_ahead: Option<Box<ReadAhead>>,
+    /// Set if the directory is the gate of a semaphore.
+    pub(crate) gate: Option<Box<Gate>>,
     ticket: Option<Ticket>,
     retry: Retry,
     own_node: Option<OwnNode>,
@@ -96,7 +96,6 @@ pub(crate) struct LockAttempt {
     options: CallOptions,
     /// `false` if the attempt takes no part in succession, because each of its standings must come from a listing.
     has_succession: bool,
-    work: Option<DelegatedWork>,
     blocker: Arc<Blocker>,
 }
 
@@ -132,13 +131,24 @@ enum State {
     BehindOther(Box<Ahead>, Option<Arc<SharedListing>>),
     /// No contender is ahead, and the lease is valid.
     Granted,
-    /// The attempt ends without the lock: it tries only once, or the holder has done the work that it delegated.
+    /// The attempt ends without the lock, because it tries only once.
     Ended,
 }
 
 /// Returns the error for a queue whose sequence numbers no longer define an order.
 fn sequence_exhausted(directory: &ZnodePath, why: &str) -> Error {
     Error::new(ErrorCode::SequenceExhausted, format!("{}: {why}", directory.as_str()))
+}
+
+/// Checks that the number of a contender defines its order.
+///
+/// # Errors
+/// `SEQUENCE_EXHAUSTED` if it does not.
+pub(crate) fn check_sequence(directory: &ZnodePath, contender: &ContenderName<'_>) -> Result<()> {
+    match position::is_sequence_exhausted(contender.sequence) {
+        true => Err(sequence_exhausted(directory, &position::why_exhausted(contender.name))),
+        false => Ok(()),
+    }
 }
 
 /// Returns the error for a queue that kazoo uses too, and in which it would overlook this client's nodes.
@@ -188,13 +198,12 @@ impl LockAttempt {
             retry: Retry::UntilDone,
             search: Search::new(1),
             created_directories: 0,
-            read_ahead: None,
+            gate: None,
             ticket: None,
             own_node: None,
             on_standing: None,
             options: None,
             has_succession: kind != Kind::Read,
-            work: None,
             blocker: Arc::default(),
         }
     }
@@ -225,13 +234,6 @@ impl LockAttempt {
         self
     }
 
-    /// Lets the preceding holder do the `work` of this attempt if it is of the same client ([`OwnPosition::claim`]). The attempt
-    /// then ends without the lock.
-    pub(crate) fn delegate(mut self, work: DelegatedWork) -> LockAttempt {
-        self.work = Some(work);
-        self
-    }
-
     /// Sets the options of the call.
     pub(crate) fn options(self, options: CallOptions) -> LockAttempt {
         let Some(options) = options else { return self };
@@ -248,7 +250,7 @@ impl LockAttempt {
         self.own_node.as_ref()?.position.as_ref()
     }
 
-    fn leave_in_background(&mut self) {
+    pub(crate) fn leave_in_background(&mut self) {
         let Some(mut node) = self.own_node.take() else { return };
         if node.session.is_gone() {
             return;

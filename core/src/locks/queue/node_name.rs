@@ -4,6 +4,7 @@
 //! recipes that come with ZooKeeper. `inspect/lookalikes.rs` decides on other names that end in a sequence number.
 
 use uuid::Uuid;
+use uuid::fmt::Hyphenated;
 
 use crate::error::{Error, Result};
 
@@ -148,6 +149,14 @@ pub(crate) fn prefix(uuid: Uuid, scheme: Scheme, kind: Kind) -> String {
         (Scheme::Kazoo, _) => "__lock__",
     };
     ["_c_", uuid, suffix].concat()
+}
+
+/// Returns the name of a node at a semaphore's gate, up to its number. It is that of a mutex, with the number of `permits` that its
+/// caller wants behind the uuid. Curator sorts by what follows `lock-`.
+pub(crate) fn gate_prefix(uuid: Uuid, permits: usize) -> String {
+    let mut name = prefix(uuid, Scheme::Curator, Kind::Mutex);
+    name.insert_str(name.len() - "lock-".len(), &format!("{permits}-"));
+    name
 }
 
 /// Returns the name of the read lock's node to which the write lock's node `write` is downgraded, as its prefix and its number.
@@ -315,6 +324,16 @@ impl<'a> ContenderName<'a> {
         }
     }
 
+    /// Returns how many permits a contender at a semaphore's gate takes at most, or `None` if its name does not tell.
+    pub(crate) fn permits(&self) -> Option<usize> {
+        let (permits, _) = self.uuid().get(Hyphenated::LENGTH..)?.split_once("-lock-")?;
+        match self.library() {
+            Library::Curator if permits.is_empty() => Some(1),
+            Library::Zkcoord => permits.strip_prefix('-')?.parse().ok(),
+            _ => None,
+        }
+    }
+
     /// Returns whether this contender blocks a later contender of the given kind.
     pub(super) fn excludes(&self, kind: Kind) -> bool {
         kind != Kind::Read || self.kind() != Kind::Read
@@ -392,6 +411,26 @@ mod tests {
                 // go-zookeeper takes the uuid from these bytes of a name that starts with `_c_`.
                 assert!(name.starts_with("_c_") && name.len() >= 35, "{name}");
             }
+        }
+    }
+
+    #[test]
+    fn a_name_at_a_gate_tells_its_permits() {
+        let cases = [
+            (gate_prefix(uuid(), 1), Some(1)),
+            (gate_prefix(uuid(), 500), Some(500)),
+            (prefix(uuid(), Scheme::Curator, Kind::Mutex), None),
+            ("_c_6b2ff3c8-0a5b-8f4c-9d39-000000000003-lock-".into(), None),
+            ("_c_6b2ff3c8-0a5b-4f4c-9d39-0b1f0d1e2a3b-lock-".into(), Some(1)),
+            ("_c_0123456789ab4def0123456789abcdef-lock-".into(), None),
+            ("lock-".into(), None),
+        ];
+        for (prefix, permits) in cases {
+            assert_eq!(
+                ContenderName::parse(&format!("{prefix}0000000007")).unwrap().permits(),
+                permits,
+                "{prefix}"
+            );
         }
     }
 

@@ -48,11 +48,6 @@ pub(super) fn has_kazoo_names(names: &Names) -> bool {
     names.len() > 1 && names.derived(Order::new).has_kazoo_names
 }
 
-/// Returns the name of the first contender.
-pub(crate) fn first_contender(names: &Names) -> Option<&str> {
-    names.derived(Order::new).entries.first().map(|first| first.name(names))
-}
-
 /// Returns why the holder cannot be determined, if the sequence numbers of these contenders give no order.
 pub(crate) fn why_unordered(names: &[String]) -> Option<String> {
     let order = Order::new(names);

@@ -33,9 +33,11 @@ pub(super) fn is_sequence_exhausted(sequence: i32) -> bool {
 
 /// Returns the [`Position::Ambiguous`] for a directory whose sequence numbers are exhausted. `last` is the name that shows this.
 pub(super) fn exhausted_position(last: &str) -> Position {
-    Position::Ambiguous(format!(
-        "the directory's sequence is used up at {last:?}; delete the directory while the lock is free"
-    ))
+    Position::Ambiguous(why_exhausted(last))
+}
+
+pub(super) fn why_exhausted(last: &str) -> String {
+    format!("the directory's sequence is used up at {last:?}; delete the directory while the lock is free")
 }
 
 #[cfg(test)]

@@ -12,16 +12,38 @@ use crate::locks::queue::inspect::{self, Contender, Queue};
 use crate::locks::queue::node_name::Library;
 use crate::op::Retry;
 use crate::path::{SWEEP_PIN, ZnodePath, name_of};
-use crate::session::{BatchedLink, Entry, Fault, Names, Refusal, Watch};
+use crate::session::{BatchedLink, Fault, Link, Names, Refusal};
 
 /// The child of a semaphore that has a node for each granted permit.
 pub(crate) const LEASES: &str = "leases";
+
+/// The child of a semaphore in which its callers queue.
+const GATE: &str = "locks";
 
 /// The most permits that one acquire may ask for: their nodes are created in one transaction, which must fit in a packet.
 pub(super) const MAX_PERMITS_PER_ACQUIRE: usize = 500;
 
 /// The number of holders that a message names.
 const MAX_NAMED_HOLDERS: usize = 5;
+
+/// The nodes of a semaphore, and the number of permits that this client gives it.
+pub(super) struct Layout {
+    pub(super) path: ZnodePath,
+    pub(super) gate: ZnodePath,
+    pub(super) leases: ZnodePath,
+    pub(super) total: usize,
+}
+
+impl Layout {
+    pub(super) fn new(path: ZnodePath, total: usize) -> Layout {
+        Layout { gate: path.join(GATE), leases: path.join(LEASES), path, total }
+    }
+
+    /// Describes the requested permits for error messages: `2 of 5 permits of /a`.
+    pub(super) fn subject(&self, wanted: usize) -> String {
+        format!("{wanted} of {} permits of {}", self.total, self.path.as_str())
+    }
+}
 
 /// The number of permits that is stored in a semaphore's directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -30,7 +52,10 @@ pub(super) enum StoredTotal {
     Nothing {
         version: i32,
     },
-    Permits(i32),
+    Permits {
+        permits: i32,
+        version: i32,
+    },
     /// A decimal number as text, which kazoo's semaphore stores. That one has other nodes, so neither counts the other's permits.
     Kazoo,
     /// There is no directory, or it has other data, or this client may not read it.
@@ -45,37 +70,26 @@ impl StoredTotal {
             Ok(bytes) if bytes[0] >= b' ' && bytes.trim_ascii().iter().all(u8::is_ascii_graphic) => {
                 StoredTotal::Unusable
             }
-            Ok(bytes) => StoredTotal::Permits(i32::from_be_bytes(bytes)),
+            Ok(bytes) => StoredTotal::Permits { permits: i32::from_be_bytes(bytes), version },
             Err(_) if data.is_empty() => StoredTotal::Nothing { version },
             Err(_) => StoredTotal::Unusable,
         }
     }
 
     /// Reads the total number of permits that is stored at `path`.
-    pub(super) async fn read(link: &BatchedLink, path: &ZnodePath) -> Result<StoredTotal, Fault> {
-        StoredTotal::from_response(link.get(path.as_str()).await)
-    }
-
-    pub(super) fn from_response(entry: Result<Entry, Fault>) -> Result<StoredTotal, Fault> {
-        match entry {
+    pub(super) async fn read(link: &Link, path: &ZnodePath) -> Result<StoredTotal, Fault> {
+        match link.get(path.as_str()).await {
             Ok(entry) => Ok(StoredTotal::of(&entry.data, entry.version)),
             Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(StoredTotal::Unusable),
             Err(fault) => Err(fault),
         }
     }
 
-    /// Reads and watches the total number of permits that is stored at `path`. No watch is set if the node is missing or
-    /// unreadable.
-    pub(super) async fn watch(
-        link: &BatchedLink,
-        path: &ZnodePath,
-    ) -> Result<(StoredTotal, Option<Watch>), Fault> {
-        match link.watch(path.as_str()).await {
-            Ok((data, watch)) => Ok((StoredTotal::of(&data, 0), Some(watch))),
-            Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => {
-                Ok((StoredTotal::Unusable, None))
-            }
-            Err(fault) => Err(fault),
+    /// Returns the data version of the directory, unless its data has nothing to do with the semaphore.
+    pub(super) fn version(self) -> Option<i32> {
+        match self {
+            StoredTotal::Nothing { version } | StoredTotal::Permits { version, .. } => Some(version),
+            StoredTotal::Kazoo | StoredTotal::Unusable => None,
         }
     }
 
@@ -96,7 +110,7 @@ impl StoredTotal {
     }
 
     fn describe_mismatch(self, path: &ZnodePath, total: usize) -> Option<String> {
-        let StoredTotal::Permits(stored) = self else { return None };
+        let StoredTotal::Permits { permits: stored, .. } = self else { return None };
         let path = path.as_str();
         (usize::try_from(stored) != Ok(total)).then(|| {
             format!(
@@ -107,22 +121,9 @@ impl StoredTotal {
     }
 }
 
-/// Describes the requested permits for error messages: `2 of 5 permits of /a`.
-pub(super) fn subject(path: &ZnodePath, total: usize, wanted: usize) -> String {
-    format!("{wanted} of {total} permits of {}", path.as_str())
-}
-
 /// Encodes the total number of permits as Curator's `SharedCount` does.
 pub(super) fn encode_total(total: usize) -> [u8; 4] {
     i32::try_from(total).unwrap_or(i32::MAX).to_be_bytes()
-}
-
-/// Lists the children of a directory, sharing the request with concurrent callers. A missing directory has no children.
-pub(super) async fn children(link: &Arc<BatchedLink>, directory: &ZnodePath) -> Result<Names, Fault> {
-    match link.children_grouped(directory).await {
-        Err(Fault::Refused(Refusal::NoNode)) => Ok(Names::default()),
-        names => names,
-    }
 }
 
 /// Returns the number of permits among the children of the directory of leases.
@@ -132,13 +133,12 @@ pub(super) fn count_held(names: &[String]) -> usize {
 
 /// Describes the permits that are held, for the message of a timeout: `all are held by web-1:4711, web-2:17`. Returns `None`
 /// if that cannot be found out now.
-pub(super) async fn describe_holders(
-    context: Arc<Context>,
-    leases: ZnodePath,
-    total: usize,
-) -> Option<String> {
-    let link = context.connected_now().ok()?.linked_now()?;
-    let names = children(&link, &leases).await.ok()?;
+pub(super) async fn describe_holders(link: &BatchedLink, layout: &Layout) -> Option<String> {
+    let Layout { leases, total, .. } = layout;
+    let names = match link.children_grouped(leases).await {
+        Err(Fault::Refused(Refusal::NoNode)) => Names::default(),
+        names => names.ok()?,
+    };
     let paths: Vec<_> = names.iter().take(MAX_NAMED_HOLDERS).map(|name| leases.child(name)).collect();
     let entries = link.get_all(&paths.iter().map(String::as_str).collect::<Vec<_>>()).await.ok()?;
     let mut holders: Vec<Arc<str>> = Vec::new();
@@ -150,7 +150,7 @@ pub(super) async fn describe_holders(
         true => String::new(),
         false => format!(" by {}{more}", holders.join(", ")),
     };
-    Some(format!("{}{by}", describe_held(count_held(&names), total)))
+    Some(format!("{}{by}", describe_held(count_held(&names), *total)))
 }
 
 /// Describes the number of permits that are held.
@@ -171,7 +171,7 @@ pub(super) async fn inspect(
     retry: Retry,
 ) -> Result<Queue> {
     // Read the gate first, so that a caller that gets its permits meanwhile is listed twice rather than not at all.
-    let gate = inspect::inspect(context, &path.join("locks"), retry).await?;
+    let gate = inspect::inspect(context, &path.join(GATE), retry).await?;
     let leases = inspect::inspect(context, &path.join(LEASES), retry).await?;
     let mut contenders: Vec<_> = leases.contenders.into_iter().map(holder).collect();
     contenders.extend(gate.contenders.into_iter().map(|waiter| Contender { is_holder: false, ..waiter }));

@@ -1,10 +1,12 @@
 //! The public semaphore: a number of permits, shared by all clients, acquired one or several at a time. The steps are in
-//! `attempt/`.
+//! `attempt.rs`.
 
 mod attempt;
-mod behind;
 mod callers;
 mod count;
+mod dispatcher;
+mod request;
+mod tries;
 
 use std::sync::Arc;
 
@@ -26,18 +28,21 @@ use crate::util::debug::debug_fields;
 use attempt::PermitAttempt;
 pub(crate) use count::LEASES;
 use count::MAX_PERMITS_PER_ACQUIRE;
+use request::Request;
 
 /// A semaphore at a path. Made by [`Client::semaphore`](crate::Client::semaphore), without any request.
 ///
-/// Permits are granted in the order of arrival: a caller that asks for many is not overtaken by callers that ask for few. On the
-/// same path it works with Curator's `InterProcessSemaphoreV2`.
+/// Callers get free permits side by side. A caller passes an earlier one only if enough permits are left for that one too, so a
+/// caller that asks for many is never delayed by later callers that ask for few. On the same path it works with Curator's
+/// `InterProcessSemaphoreV2`.
 ///
 /// All clients of the path must give the same number of permits. The first grant stores it in the directory, as Curator's
 /// `SharedCount` would, and a client with another number gets `INVALID_ARGUMENT`. To change the number, set the
 /// [counter](crate::Client::counter) at the path, of the format [`I32`](crate::CounterFormat::I32), and give the new number
 /// everywhere. The number is neither stored nor compared if the directory has other data.
 ///
-/// The guard's token grows from one grant to the next. It is the `czxid` of the gate's node at the grant.
+/// The guard's token is unique, and grows in the order in which the callers have queued. Callers that hold permits at the same time
+/// may be granted in another order.
 ///
 /// # Examples
 /// ```no_run
@@ -231,7 +236,9 @@ impl Semaphore {
     ) -> impl FnOnce(Retry, CallOptions) -> PermitAttempt + use<> {
         let (context, path, total) = (context.clone(), path.clone(), self.permits);
         let identity = self.labels.identity(&context);
-        move |retry, options| PermitAttempt::new(context, path, total, wanted, identity, retry, options)
+        move |retry, options| {
+            PermitAttempt::new(context, path, total, Request::new(wanted, identity, retry, options))
+        }
     }
 
     fn parts(&self, wanted: usize) -> Result<(&Arc<Context>, &ZnodePath)> {

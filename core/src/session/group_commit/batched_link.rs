@@ -78,7 +78,7 @@ impl BatchedLink {
             GroupedWrite::Create { prefix, data, grouping, search, progress: progress.clone(), reply };
         match grouping {
             Grouping::Deferred => self.group_commit.defer(create, Instant::now()),
-            Grouping::Separate | Grouping::Alone | Grouping::Shared => self.group_commit.create(create),
+            Grouping::Separate | Grouping::Shared => self.group_commit.create(create),
         }
         PendingCreate::new(self.link.clone(), progress, answer, search.guess > 0)
     }

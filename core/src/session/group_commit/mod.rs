@@ -4,7 +4,7 @@
 //! is a proposal, a log record and a reply of its own. So the creates, deletes and listings of lock queues go through here:
 //!
 //! 1. Requests are collected until all tasks that are currently runnable have run. A single write is sent as it is, and so is a
-//!    create that is deferred (step 7) or [`Grouping::Alone`]. Two or more other writes are sent as one `multi`, whose
+//!    create that is deferred (step 7). Two or more other writes are sent as one `multi`, whose
 //!    operations are called its *members*. The listings follow as one multi-read, in which each directory occurs once.
 //! 2. New requests wait while more than `MAX_IN_FLIGHT` members are in flight, or fewer if the latency is low. They are sent anyway
 //!    once one request is waiting for every `IN_FLIGHT_PER_WAITING` members in flight, unless more than `MAX_PIPELINED` requests

@@ -31,8 +31,6 @@ pub(crate) enum Grouping {
     Separate,
     /// Like `Separate`, but the create may also be delayed by up to [`MAX_DEFERRAL`](super::MAX_DEFERRAL).
     Deferred,
-    /// The create is a request of its own. It then needs no [`ZxidProbe`], which would use up the next sequence number.
-    Alone,
     /// The create may share a transaction with other `Shared` creates. Their nodes then have the same `czxid`.
     Shared,
 }
@@ -90,8 +88,7 @@ pub(super) fn groups(writes: Vec<GroupedWrite>, mut missing: HashSet<String>) ->
         let (is_known, are_shared) = directories.entry(directory).or_insert((false, true));
         // Once a create is split off, split off all later ones of its directory too, to keep their order.
         *are_shared &= matches!(member, GroupedWrite::Create { grouping: Grouping::Shared, .. });
-        let is_alone = matches!(member, GroupedWrite::Create { grouping: Grouping::Alone, .. });
-        std::mem::replace(is_known, true) && !*are_shared || is_alone && !missing.contains(directory)
+        std::mem::replace(is_known, true) && !*are_shared
     });
     let split_off: Vec<bool> = split_off.collect();
     let mut groups = Vec::new();

@@ -96,6 +96,8 @@ checks! {
     PausesCostNoPermits,
     // questions.rs
     HolderAnswers,
+    // permit_passing.rs
+    GrantChecksTheTotal, LeasesAreWithinTheTotal, UnknownNodeIsNotPassed, TryDoesNotWaitForAWaiter,
     // permit_tries.rs
     TryGetsFreePermits,
     // queues.rs

@@ -35,7 +35,7 @@ impl Workload for Contention {
 }
 
 /// Connects clients on new hosts, which have long been connected when this returns.
-async fn fleet(caller: &Caller, size: usize) -> Vec<Caller> {
+pub async fn fleet(caller: &Caller, size: usize) -> Vec<Caller> {
     let connect = |plan, grace| Host::start().spawn(async move { program::connect(&plan, grace).await });
     let callers = join_all((0..size).map(|_| connect(caller.plan.clone(), caller.grace))).await;
     sleep(2000).await;
@@ -52,7 +52,7 @@ async fn on_each<T: Send + 'static>(
     join_all(tasks).await.into_iter().map(|result| result.expect("the host is not killed")).collect()
 }
 
-async fn close(callers: &[Caller]) {
+pub async fn close(callers: &[Caller]) {
     on_each(callers, |_, caller| async move { caller.expect("close", caller.close()).await }.boxed()).await;
 }
 

@@ -27,6 +27,7 @@ mod once;
 mod overruns;
 mod owners;
 mod paid_api;
+mod permit_passing;
 mod permit_tries;
 mod permits;
 mod questions;
