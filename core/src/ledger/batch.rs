@@ -115,6 +115,11 @@ impl<M: Model> Batch<M> {
         self.requests.retain(Request::requeue);
     }
 
+    /// Removes the requests that [avoid crowds](Model::avoids_crowds), and returns them.
+    pub(super) fn take_crowd_avoiders(&mut self) -> Batch<M> {
+        Batch::new(self.requests.extract_if(.., |request| M::avoids_crowds(&request.change)).collect())
+    }
+
     /// Applies the requests to `state` in order. A request that fails does not affect the others. Returns the state to be
     /// written, if any.
     pub(super) fn plan(&mut self, model: &M, mut state: M::State, now: LeaderTimeRange) -> Option<M::State> {

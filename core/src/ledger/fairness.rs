@@ -85,6 +85,10 @@ const MIN_NOTICE: Duration = Duration::from_millis(2);
 const MAX_WAIT_PER_COMPETITOR: Duration = Duration::from_millis(20);
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
+/// A node with this many clients is crowded for one that is refused twice within [`CROWDED_WITHIN`] successful writes.
+const MIN_CROWD: u32 = 16;
+const CROWDED_WITHIN: u64 = 16;
+
 /// The cap on `Fairness::refused`. The back-off of step 6 assumes up to 2^`refused` competitors.
 const MAX_REFUSED: u32 = 10;
 
@@ -136,6 +140,8 @@ pub(super) struct Fairness {
     successes_in_a_row: u64,
     /// The number of writes that were refused lately. Each success halves it.
     refused: u32,
+    /// Whether the last refusal came soon after another.
+    is_refused_often: bool,
     /// Counts down with each successful write. While it is above zero, the client sleeps between writes (step 2).
     sleeps_left: u8,
     /// Whether another client had changed the node before this client's last write.
@@ -167,6 +173,7 @@ impl Default for Fairness {
         Fairness {
             successes_in_a_row: UNCONTENDED_AFTER,
             refused: 0,
+            is_refused_often: false,
             sleeps_left: 0,
             expects_change: false,
             last_success: None,
@@ -193,6 +200,7 @@ impl Fairness {
         if self.successes_in_a_row == 0 {
             self.sleeps_left = SLEEPS_AFTER_CONFLICT;
         }
+        self.is_refused_often = self.successes_in_a_row < CROWDED_WITHIN;
         self.successes_in_a_row = 0;
         self.refused = (self.refused + 1).min(MAX_REFUSED);
         self.expects_change = true;
@@ -230,6 +238,16 @@ impl Fairness {
     /// Returns whether other clients write too.
     pub(super) fn is_contended(&self) -> bool {
         self.successes_in_a_row < UNCONTENDED_AFTER
+    }
+
+    /// Returns whether this client is refused repeatedly, as one of many.
+    pub(super) fn is_crowded(&self) -> bool {
+        self.is_refused_often && self.clients() >= MIN_CROWD
+    }
+
+    /// Forgets the refusals, because the client has given up its write.
+    pub(super) fn end_back_off(&mut self) {
+        (self.refused, self.refusal_streak) = (0, None);
     }
 
     /// Returns what to do before the next write so that other clients get their turn (steps 2 to 5, and 7). `backs_off` is the

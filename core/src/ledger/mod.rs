@@ -67,6 +67,7 @@ use batch_window::BatchWindow;
 pub(crate) use cleanup::{Cleanups, clean_up, delete_each, page_size, shuffled_children, spawn_cleanup};
 use expired::ExpiringNode;
 use node::Node;
+pub(crate) use node::conditional_writes;
 use pending::{Pending, Writer};
 pub(crate) use pin::NodePin;
 pub(crate) use record::{IDLE_TIMEOUTS, RECORD_RETENTION, STRIPED_MARKER, is_record, record_expiry};
@@ -118,6 +119,12 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
 
     /// Returns whether `change` does nothing to a missing node, whatever the time is.
     fn is_reset(_: &Self::Change) -> bool {
+        false
+    }
+
+    /// Returns whether `change` fails with `TIMEOUT` once the node is [crowded](fairness::Fairness::is_crowded), because its caller has
+    /// another way.
+    fn avoids_crowds(_: &Self::Change) -> bool {
         false
     }
 

@@ -92,7 +92,7 @@ impl<M: Model> WriterMemory<M> {
 ///
 /// Versions wrap around, and a server without ZOOKEEPER-4743 does not skip -1. So at version -2 this adds a second write, which
 /// moves the node past -1 in the same transaction.
-pub(super) fn conditional_writes<'a>(path: &'a str, data: &'a [u8], version: i32) -> Option<Vec<Write<'a>>> {
+pub(crate) fn conditional_writes<'a>(path: &'a str, data: &'a [u8], version: i32) -> Option<Vec<Write<'a>>> {
     let write = |version| Write::Set { path, data, version };
     match version {
         -1 => None,

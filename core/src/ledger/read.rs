@@ -1,13 +1,16 @@
 //! Reads of a ledger's node.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use super::node::Node;
+use super::pending::Writer;
 use super::{Ledger, Model};
 use crate::context::{Attempt, Context};
 use crate::error::{Error, Result};
 use crate::op::Retry;
 use crate::session::{Entry, Fault, Link, Refusal};
+use crate::util::time::BootInstant;
 
 impl<M: Model> Ledger<M> {
     /// Returns the up-to-date state, in one round trip. The read follows a quorum sync, which concurrent callers share.
@@ -28,6 +31,22 @@ impl<M: Model> Ledger<M> {
     ) -> Result<(M::State, Option<i32>)> {
         let node = self.read_node(context, retry, true).await?;
         Ok((self.state_of(&node), node.version()))
+    }
+
+    /// Notes the node as read by a caller that writes it without the ledger. Returns for how long not to write, because another client
+    /// has asked for a turn.
+    ///
+    /// This counts as a use of the ledger, so it keeps its record. If the caller `has_written` the node, the ledger remembers it, and
+    /// deletes it when it expires unchanged.
+    pub(crate) fn note_read(&self, entry: &Entry, has_written: bool) -> Duration {
+        let mut pending = self.pending.lock();
+        let Writer::Stopped(Some(memory)) = &mut pending.writer else { return Duration::ZERO };
+        memory.number += 1;
+        if has_written && let Ok(state) = self.model.decode_entry(self.path.as_str(), entry) {
+            memory.node = Some(Node::read(state, entry));
+        }
+        memory.fairness.observe_children(entry.children, BootInstant::now());
+        memory.fairness.pause_before_write(BootInstant::now())
     }
 
     async fn read_node(&self, context: &Context, retry: Retry, latest: bool) -> Result<Node<M>> {

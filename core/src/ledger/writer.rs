@@ -202,6 +202,13 @@ impl<M: Model> Ledger<M> {
                     batch.requeue();
                     if let Some(node) = node {
                         memory.cache_node(node);
+                        if memory.fairness.is_crowded() {
+                            let avoiders = batch.take_crowd_avoiders();
+                            if avoiders.len() > 0 && batch.len() == 0 {
+                                memory.fairness.end_back_off();
+                            }
+                            avoiders.fail(&self.timed_out(false));
+                        }
                         self.prepare_retry(&session, memory).await;
                     }
                 }

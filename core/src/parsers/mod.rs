@@ -39,13 +39,14 @@ macro_rules! parser {
 }
 
 /// All parsers.
-pub static PARSERS: [Parser; 10] = [
+pub static PARSERS: [Parser; 11] = [
     parser!("connect_string", texts::connect_string, InvalidArgument),
     parser!("path", texts::path, InvalidArgument),
     parser!("node_names", queue::property, BadData),
     parser!("counter", counter::property, BadData),
     parser!("window_counter", window_counter::property, BadData),
     parser!("rate_limiter", rate_limiter::property, BadData),
+    parser!("ticket_pool", rate_limiter::property::pool, BadData),
     parser!("miss_guard", miss_guard::property, BadData),
     parser!("job", once::property, BadData),
     parser!("shard_plan", shards::property, BadData),

@@ -15,3 +15,4 @@ mod rate_limiter_changes;
 mod rate_limiter_decisions;
 mod rate_limiter_pauses;
 mod rate_limiter_reservations;
+mod rate_limiter_tickets;

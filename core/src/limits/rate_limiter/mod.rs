@@ -29,6 +29,8 @@
 //! 10. A caller of `reserve` keeps the slots of its permits, so that it can free exactly those permits later
 //!     (`permit_reservation.rs`). While it waits, it usually has no slot, and its client polls (`shared/estimates.rs`).
 //! 11. A pause fills the window until its end, and voids all slots (`shared/reservations/pause.rs`).
+//! 12. If many clients each ask for single permits, most of their writes would be refused. One of them then reserves for all, and they
+//!     draw tickets for the slots (`local/tickets.rs`).
 
 mod answers;
 mod commands;
@@ -82,6 +84,7 @@ pub(crate) use shared::{Role, describe, expiry};
 /// advance. It does that if more than eight permits per second are allowed and it uses many: up to an eighth of a window's
 /// permits, and at most those that become free in an eighth of a second. They count as taken for all other clients, and are
 /// returned if no caller comes for them. A refusal costs nothing while the last known state of the node shows it, for a second.
+/// If 16 or more clients compete for single permits, they share one such advance, and each permit costs one round trip.
 ///
 /// **Order.** Within a client, callers are served in the order of arrival; between clients, in the order of their writes. No
 /// caller overtakes one that waits for many permits, and `try_acquire` overtakes no waiter. A waiter whose process runs too late

@@ -1,4 +1,4 @@
-//! The property test for parsing a rate limiter's node; see `parsers/`.
+//! The property test for parsing a rate limiter's node and its pool; see `parsers/`.
 
 use std::time::Duration;
 
@@ -56,4 +56,40 @@ pub(crate) fn check(data: &[u8]) -> Result<()> {
     assert!(state.free_from(2) <= state.all_free_from(2));
     assert!(state.free_at(NOW.latest) <= state.limit().map_or(0, |limit| limit.max_permits()));
     Ok(())
+}
+
+/// The property of the pool of tickets.
+pub(crate) mod pool {
+    use std::time::Duration;
+
+    use super::{NOW, Result};
+    use crate::limits::rate_limiter::shared::{
+        Command, Demand, Draw, Limit, Offer, Plan, Pool, Request, Reservations, Snapshot, WaitLimit,
+    };
+    use crate::util::time::{BootInstant, Instant};
+
+    /// Returns the plan of a client that has drawn `ticket` from this pool, beside a node with one permit.
+    fn plan(pool: Pool, ticket: i64) -> Result<Plan> {
+        let offer = Offer { limit: Limit::new(100, Duration::from_secs(1))?, made: BootInstant::BOOT };
+        let demand = Demand { ticket: 0, permits: 1, wait_limit: WaitLimit::Endless, is_deferrable: false };
+        let request = Request { demands: vec![demand], quota: 1, ..Request::new(Command::Reserve, offer) };
+        let mut node = Reservations::default();
+        node.apply(&request, NOW, Instant::now(), BootInstant::now())?;
+        let draw =
+            Draw { tickets: ticket..ticket + 1, time: NOW.earliest, round_trip: Duration::from_millis(2) };
+        Snapshot { node, pool, undrawn: ticket + 1 }.plan(&request, Some(&draw), NOW, Instant::now())
+    }
+
+    pub(crate) fn samples() -> Vec<Vec<u8>> {
+        let Ok(Plan::Refill(_, state)) = plan(Pool::default(), 1) else {
+            panic!("an empty pool is refilled")
+        };
+        vec![state.1.encode(), Pool::default().encode()]
+    }
+
+    pub(crate) fn check(data: &[u8]) -> Result<()> {
+        let pool = Pool::decode(data)?;
+        assert_eq!(Pool::decode(&pool.encode())?, pool);
+        [1, 2, 100].into_iter().try_for_each(|ticket| plan(pool.clone(), ticket).map(drop))
+    }
 }

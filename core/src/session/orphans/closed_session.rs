@@ -118,6 +118,18 @@ async fn find<'a>(
         .collect())
 }
 
+impl Session {
+    /// Deletes an ephemeral node that other clients may create too, if it belongs to this session. Tries again after lost connections.
+    pub(crate) async fn delete_own(&self, path: &str) {
+        while let Ok(link) = self.quorum_synced_link().await {
+            if delete_owned(&link, path).await.is_ok() {
+                return self.ephemerals.note_gone(path);
+            }
+            self.wait_reconnect(&link).await;
+        }
+    }
+}
+
 /// Deletes a node if it belongs to the session of `link`.
 async fn delete_owned(link: &Link, path: &str) -> Result<(), Fault> {
     if ignore_refusal(link.get(path).await)?.is_some_and(|entry| entry.owner == link.session_id()) {

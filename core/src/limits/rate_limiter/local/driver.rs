@@ -4,6 +4,8 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, OptionFuture};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
@@ -11,13 +13,14 @@ use super::caller::{Caller, Grant, Verdict};
 use super::early_calls::EarlyCalls;
 use super::limit_warnings::LimitWarnings;
 use super::scheduler::{IdleState, Now, Scheduler, Step, Wake};
+use super::tickets::{Detour, Drawing};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::Ledger;
 use crate::limits::on_unreachable::OnUnreachable;
 use crate::limits::rate_limiter::decision::Decision;
 use crate::limits::rate_limiter::shared::{
-    Command, Limit, LimiterNode, Offer, Request, RequestOutcome, Role, WaitLimit,
+    Command, Limit, LimiterNode, Offer, Request, RequestOutcome, Role, Route, WaitLimit,
 };
 use crate::op::{Answer, Deadline};
 use crate::path::ZnodePath;
@@ -144,7 +147,7 @@ impl Driver {
             let Step { verdicts, request, wake_after, is_idle } = self.step(&context);
             self.answer(&context, verdicts);
             if let Some(request) = request {
-                match self.ledger.request(&context, Deadline::Never, request, |caller| caller) {
+                match self.send(&context, request) {
                     Ok(answer) => pending = Some(answer),
                     Err(error) => return self.fail_all(&error),
                 }
@@ -152,26 +155,44 @@ impl Driver {
             if is_idle {
                 return;
             }
-            let outcome = async {
-                match &mut pending {
-                    Some(pending) => pending
-                        .await
-                        .unwrap_or_else(|_| Err(Error::internal("a request was dropped unanswered"))),
-                    None => std::future::pending().await,
-                }
-            };
             tokio::select! {
-                outcome = outcome => {
+                Some(outcome) = OptionFuture::from(pending.as_mut()) => {
                     pending = None;
-                    self.answer(&context, self.update_state(|scheduler| {
-                        scheduler.handle_answer(outcome, Instant::now(), random::fraction())
-                    }));
+                    match outcome {
+                        Ok(outcome) => self.answer(&context, self.update_state(|scheduler| {
+                            scheduler.handle_answer(outcome, Instant::now(), random::fraction())
+                        })),
+                        Err(detour) => self.scheduler.lock().handle_detour(detour, Instant::now()),
+                    }
                 }
                 () = tokio::time::sleep(wake_after.unwrap_or(MAX_SLEEP).min(MAX_SLEEP)) => {}
                 () = self.wake.notified() => {}
                 () = &mut closing => return self.fail_all(&Error::closed()),
             }
         }
+    }
+
+    /// Sends a request of the scheduler by its route.
+    fn send<'a>(
+        &'a self,
+        context: &'a Arc<Context>,
+        request: Request,
+    ) -> Result<BoxFuture<'a, Result<Result<RequestOutcome>, Detour>>> {
+        if let Route::Draw { creates, reads_first } = request.route {
+            let drawing = Drawing { context, ledger: &self.ledger, path: &self.path, request };
+            return Ok(Box::pin(async move {
+                let (outcome, ticket) = drawing.run(creates, reads_first).await?;
+                ticket.inspect(|ticket| self.scheduler.lock().note_draw(*ticket));
+                Ok(Ok(outcome))
+            }));
+        }
+        let answer = self.ledger.request(context, Deadline::Never, request, |caller| caller)?;
+        Ok(Box::pin(answer.map(|answer| match answer {
+            // The request has no deadline, so it was withdrawn.
+            Ok(Err(error)) if error.code() == ErrorCode::Timeout => Err(Detour::Crowded),
+            Ok(outcome) => Ok(outcome),
+            Err(_) => Ok(Err(Error::internal("a request was dropped unanswered"))),
+        })))
     }
 
     fn step(&self, context: &Context) -> Step {

@@ -8,6 +8,7 @@ mod limit_warnings;
 mod permit_cache;
 mod prefetch;
 mod scheduler;
+mod tickets;
 
 pub(super) use caller::{Caller, Grant, Recipient, timed_out};
 pub(super) use driver::{Call, Driver};

@@ -142,6 +142,17 @@ impl PermitCache {
         self.unreported.iter().any(|usage| usage.until.is_none() && usage.slot.from > moment)
     }
 
+    /// Returns the number of permits that the next report must cover, because they are unused or belong to a reservation.
+    pub(super) fn unreported(&self) -> u64 {
+        let unused = self.unreported.iter().filter(|usage| usage.until.is_none());
+        unused.chain(&self.reserved_early).map(|usage| usage.slot.permits).sum()
+    }
+
+    /// Forgets the used permits. The node then counts them until the end of their slots.
+    pub(super) fn forget_used(&mut self) {
+        self.unreported.retain(|usage| usage.until.is_none());
+    }
+
     /// Returns and clears what the node should be told: the unused permits, and those used so early that the node can stop
     /// counting them before their slot ends. A used permit counts for one usual slot length after its use.
     pub(super) fn take_report(&mut self, limit: &Limit) -> Vec<Usage> {

@@ -52,7 +52,16 @@ impl Prefetch {
     /// Notes that a caller asked for permits, whose slots would be `slot_length` long.
     pub(super) fn note_asked(&mut self, permits: u64, now: Instant, slot_length: Duration) {
         self.asked.add(permits as f64, now);
-        self.is_quick_repeat = self.granted.is_some_and(|at| now.saturating_duration_since(at) < slot_length);
+        self.is_quick_repeat = self.was_granted_within(slot_length, now);
+    }
+
+    pub(super) fn was_granted_within(&self, time: Duration, now: Instant) -> bool {
+        self.granted.is_some_and(|at| now.saturating_duration_since(at) < time)
+    }
+
+    /// Returns about how many permits the callers ask for in the usual length of a slot.
+    pub(super) fn asked(&self, now: Instant) -> f64 {
+        self.asked.at(now)
     }
 
     /// Notes that prefetched permits were used.

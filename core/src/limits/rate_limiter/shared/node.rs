@@ -19,7 +19,7 @@ use tokio::sync::oneshot;
 
 use super::configuration::{Configuration, Epoch, LIMIT_CHANGE_GRACE};
 use super::limit::{Limit, Parts};
-use super::request::{Command, Request, RequestOutcome, micros};
+use super::request::{Command, Request, RequestOutcome, Route, micros};
 use super::reservations::Reservations;
 use super::window::{FILLS_ANY_WINDOW, Run, Window};
 use crate::error::{Result, shown};
@@ -86,6 +86,10 @@ impl Model for LimiterNode {
 
     fn is_reset(request: &Request) -> bool {
         matches!(request.command, Command::Reset)
+    }
+
+    fn avoids_crowds(request: &Request) -> bool {
+        request.route == Route::WriteUnlessCrowded
     }
 
     fn expiry(&self, reservations: &Reservations) -> Option<i64> {

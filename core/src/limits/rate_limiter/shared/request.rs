@@ -79,10 +79,22 @@ pub(crate) enum Command {
     Pause { duration: Duration, has_limit: bool },
 }
 
+/// The way in which a request gets its permits (`local/scheduler/routing.rs`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Route {
+    /// By a conditional write of the node, in as many attempts as necessary.
+    Write,
+    /// By such a write, which is withdrawn if the node is crowded.
+    WriteUnlessCrowded,
+    /// By tickets. The client `creates` them if they are missing, and `reads_first` if a caller may be refused.
+    Draw { creates: bool, reads_first: bool },
+}
+
 /// All that a client reports and asks for in one write.
 #[derive(Debug)]
 pub(crate) struct Request {
     pub(crate) command: Command,
+    pub(crate) route: Route,
     pub(crate) offer: Offer,
     pub(crate) role: Role,
     /// The permits to restore if the offer lengthens the window.
@@ -121,6 +133,7 @@ impl Request {
     pub(crate) fn new(command: Command, offer: Offer) -> Request {
         Request {
             command,
+            route: Route::Write,
             offer,
             role: if matches!(command, Command::Reserve) { Role::Own } else { Role::Fallback },
             history: None,
@@ -159,5 +172,7 @@ pub(crate) struct RequestOutcome {
     pub(crate) reservations: Reservations,
     /// `true` if the node has no offer, so that `reservations` assumes the limit of the request.
     pub(crate) is_assumed: bool,
+    /// `true` if the request changes more than the permits, such as the limit or the age of the offer.
+    pub(crate) is_reconfigured: bool,
     pub(crate) decided: Instant,
 }

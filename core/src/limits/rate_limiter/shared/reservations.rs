@@ -139,6 +139,7 @@ impl Reservations {
         // Write the node to renew an ageing offer even if no permits are reserved. Otherwise the offer of a client whose callers
         // only wait, or are refused, would lapse.
         changed |= renews && age >= RENEW_AFTER;
+        let is_reconfigured = changed;
         next.prune(now.earliest);
         changed |= next.apply_usages(&request.usages, now);
         let reserved = next.limit().map(|limit| next.reserve(&limit, request, now, instant));
@@ -154,8 +155,9 @@ impl Reservations {
         if is_assumed {
             next.offer(&request.offer, now, boot);
         }
+        let (reservations, decided) = (next, instant);
         Ok((
-            RequestOutcome { slots, refused, deferred, reservations: next, is_assumed, decided: instant },
+            RequestOutcome { slots, refused, deferred, reservations, is_assumed, is_reconfigured, decided },
             changed,
         ))
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::{MAX_STATE_AGE_TO_REFUSE, Now, Scheduler, Waiter, horizon};
 use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
-use crate::limits::rate_limiter::shared::{Command, Demand, Request, WaitLimit, micros};
+use crate::limits::rate_limiter::shared::{Command, Demand, Request, Route, WaitLimit, micros};
 use crate::util::time::Instant;
 
 /// The number of demands that go into one write at most.
@@ -56,7 +56,12 @@ impl Scheduler {
         }
         let first = demands.first().map_or(0, |demand| demand.permits);
         let quota = if held == 0 { self.quota().max(first) } else { self.quota().saturating_sub(held) };
-        let (prefetch_now, prefetch_later) = match prefetches {
+        let route = if claims.is_empty() { self.route(covered, &demands, now) } else { Route::Write };
+        let is_drawn = matches!(route, Route::Draw { .. });
+        if is_drawn {
+            self.permit_cache.forget_used();
+        }
+        let (prefetch_now, prefetch_later) = match prefetches && !is_drawn {
             true => (self.prefetch_now(now.instant), self.prefetch.amount_later(now.instant)),
             false => (0, 0),
         };
@@ -68,10 +73,11 @@ impl Scheduler {
         let has_estimate = served().any(|waiter| waiter.caller.reserves());
         Some(Request {
             command: Command::Reserve,
+            route,
             offer: self.offer,
             role: self.role,
             history: self.history.clone(),
-            usages: self.permit_cache.take_report(&self.limit),
+            usages: if is_drawn { Vec::new() } else { self.permit_cache.take_report(&self.limit) },
             claims,
             demands,
             turn: self.deferral.as_ref().map(|deferral| deferral.turn),
@@ -82,7 +88,7 @@ impl Scheduler {
             prefetch_now: prefetch_now.saturating_sub(spare),
             prefetch_later: prefetch_later.saturating_sub(spare),
             horizon: horizon(&self.limit),
-            in_loop_since: self.served.filter(|_| is_in_loop),
+            in_loop_since: self.served.filter(|_| is_in_loop && !is_drawn),
             spare,
             slot_length: micros(self.slot_length),
             clients,
@@ -147,7 +153,9 @@ impl Scheduler {
     pub(super) fn needs_prefetch(&self, now: Now, spare: u64) -> bool {
         let known =
             now.leader.zip(self.known_state(now.instant)).filter(|_| !self.has_request && !self.is_closing);
-        let Some((leader, reservations)) = known else { return false };
+        let Some((leader, reservations)) = known.filter(|_| !self.is_drawing(now.instant)) else {
+            return false;
+        };
         let is_short_of = |amount| spare * 2 < amount;
         if reservations.free_from(1) <= leader.latest {
             return is_short_of(self.prefetch_now(now.instant));

@@ -8,7 +8,9 @@ use super::{MAX_STATE_AGE_TO_REFUSE, Now, Scheduler, Waiter};
 use crate::limits::rate_limiter::decision::{Decision, MIN_RETRY};
 use crate::limits::rate_limiter::local::caller::{Caller, Verdict};
 use crate::limits::rate_limiter::local::permit_cache::PermitCache;
-use crate::limits::rate_limiter::shared::{History, MAX_STATE_AGE_TO_GRANT, Reservations, micros};
+use crate::limits::rate_limiter::shared::{
+    History, MAX_STATE_AGE_TO_GRANT, Reservations, micros, try_patience,
+};
 use crate::session::LeaderTimeRange;
 use crate::util::time::Instant;
 
@@ -174,7 +176,8 @@ impl Scheduler {
     /// Returns whether the next cached slot lies in the future. Then no permit is free now, because slots are assigned in time
     /// order.
     pub(super) fn is_next_slot_in_future(&self, now: LeaderTimeRange) -> bool {
-        let soon = now.latest.saturating_add(micros(self.limit.slot_length()));
+        let wait = if self.routing.has_drawn() { try_patience(now) } else { Duration::ZERO };
+        let soon = now.latest.saturating_add(micros(wait.max(self.limit.slot_length())));
         self.permit_cache.next().is_some_and(|next| next > soon)
     }
 }

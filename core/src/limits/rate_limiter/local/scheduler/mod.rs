@@ -14,6 +14,7 @@ mod deferral;
 mod idle;
 mod known;
 mod offering;
+mod routing;
 mod settling;
 
 use std::collections::VecDeque;
@@ -34,6 +35,7 @@ use crate::util::time::Instant;
 use deferral::Deferral;
 pub(super) use idle::IdleState;
 use offering::CallLimits;
+use routing::Routing;
 
 /// How long the last known state of the node is trusted to refuse callers. It can become wrong if another client returns permits
 /// or changes the limit, or the node is deleted.
@@ -94,6 +96,7 @@ pub(super) struct Scheduler {
     deferral: Option<Box<Deferral>>,
     permit_cache: PermitCache,
     prefetch: Prefetch,
+    routing: Routing,
     /// The last known state of the node, and when it was observed.
     last_known: Option<(Reservations, Instant)>,
     /// The length of the slots that are asked for next.
@@ -124,6 +127,7 @@ impl Scheduler {
             call_limits: CallLimits::default(),
             history: None,
             prefetch: new_prefetch(&limit),
+            routing: Routing::default(),
             limit,
             waiters: VecDeque::new(),
             deferral: None,
@@ -175,6 +179,7 @@ impl Scheduler {
         Now { instant, leader }: Now,
     ) -> Option<Verdict> {
         self.prefetch.note_asked(permits, instant, self.slot_length);
+        self.note_gap(wait_limit, instant);
         let now = leader?;
         self.handle_clock_setback(now, instant);
         self.expire(now, instant);

@@ -53,6 +53,11 @@ impl Reservations {
         Ok(())
     }
 
+    /// Returns whether the main window has the run of a pause, or that of a queue too long to list.
+    pub(in crate::limits::rate_limiter::shared) fn is_paused(&self) -> bool {
+        self.windows.first().is_some_and(|window| window.runs().any(|run| run.fills_window()))
+    }
+
     /// Fills the main window until `end` (step 1).
     pub(super) fn fill_until(&mut self, end: i64) {
         if let Some(window) = self.windows.first_mut() {

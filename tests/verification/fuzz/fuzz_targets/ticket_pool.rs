@@ -1,0 +1,3 @@
+#![no_main]
+
+zkcoord_fuzz::target!();
