@@ -9,6 +9,7 @@ mod contention;
 mod controlled_jobs;
 mod counter;
 mod crash_loop;
+pub mod crowds;
 mod digits;
 mod functions;
 mod groups;
@@ -119,6 +120,8 @@ const ALL: &[Choice] = &[
     ("value", |_| Arc::new(value::Values::new())),
     ("rate-limiter", |plan| Arc::new(rate_limiter::RateLimiters::new(plan))),
     ("paid-api", |plan| Arc::new(paid_api::PaidApi::new(plan))),
+    (crowds::RATE_LIMITER, |plan| Arc::new(rate_limiter::RateLimiters::new(plan))),
+    (crowds::PAID_API, |plan| Arc::new(paid_api::PaidApi::new(plan))),
     ("miss-guard", |plan| Arc::new(miss_guard::MissGuards::new(plan))),
     ("group", |_| Arc::new(groups::Groups::new())),
     ("watches", |_| Arc::new(watches::Watches)),

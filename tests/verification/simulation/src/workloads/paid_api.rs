@@ -7,10 +7,10 @@ use zkcoord::{ErrorCode, PermitReservation, RateLimiter};
 use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, sleep};
 
-use super::Workload;
 use super::limits::Limit;
 use super::permits::{Permits, Transfer};
 use super::span::{Clocks, Moment, Span, millis, value};
+use super::{Workload, crowds};
 use crate::caller::{Caller, Patience};
 use crate::faults::Kind;
 use crate::plan::Plan;
@@ -48,6 +48,7 @@ impl PaidApi {
     pub fn new(plan: &Plan) -> PaidApi {
         let (permits, per) = (one_of(&[8, 100, 20_000]), one_of(&[500, 2000, 10_000, 60_000]));
         let limit = Limit { permits, per, burst: chance(0.2).then_some(permits / 2) };
+        let limit = if crowds::is_crowd(plan) { crowds::limit() } else { limit };
         world::note(format!("{limit:?}"));
         PaidApi {
             clocks: Clocks::of(plan),
@@ -61,7 +62,8 @@ impl PaidApi {
 
     async fn any_call(&self, caller: &Caller) {
         let limiter = self.limit.limiter(caller, PATH);
-        let estimate = fastrand::u64(1..=self.limit.at_once() / one_of(&[1, 4]));
+        let is_crowd = crowds::is_crowd(&caller.plan);
+        let estimate = fastrand::u64(1..=self.limit.at_once() / if is_crowd { 10 } else { one_of(&[1, 4]) });
         // A wait fails at once if its turn would come after its timeout. The queue of a slow limiter would outlast the run.
         let waiter = caller.giving_up_after(0);
         let patience = match Patience::random() {
@@ -70,6 +72,24 @@ impl PaidApi {
         };
         let began = Moment::now();
         match fastrand::u32(..20) {
+            _ if is_crowd && chance(0.98) => {
+                let is_granted = match chance(0.7) {
+                    true => value(waiter.call_with("acquire 1", limiter.acquire(1), patience).await, &[])
+                        .is_some(),
+                    false => {
+                        value(caller.trying().call("try 1", limiter.try_acquire(1)).await, &[]) == Some(true)
+                    }
+                };
+                if is_granted {
+                    self.note_grant(caller, began, 1);
+                }
+            }
+            4 if is_crowd => {
+                let permits = chance(0.5).then_some(self.limit.permits as f64 / 2.0);
+                let update =
+                    caller.call(format!("update to {permits:?}"), limiter.update(permits, None, None));
+                value(update.await, &[ErrorCode::Indeterminate]);
+            }
             0 if self.has_pauses => self.pause(caller, &limiter).await,
             1..4 => {
                 let acquire =
@@ -178,6 +198,7 @@ impl Workload for PaidApi {
 
     fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         async move {
+            crowds::count_draws(caller, PATH);
             let length = self.limit.per.saturating_sub(self.clocks.error(self.limit.per));
             if length > 0 {
                 let excess = self.costs.lock().excess(length, |_, _| self.limit.permits);

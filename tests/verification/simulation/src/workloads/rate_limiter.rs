@@ -11,7 +11,7 @@ use zkcoord_world::{self as world, Host, sleep};
 use super::limits::{Limit, Limits};
 use super::permits::{Permits, Transfer};
 use super::span::{Clocks, Moment, Span, millis, value};
-use super::{Workload, bursts};
+use super::{Workload, bursts, crowds};
 use crate::caller::{Caller, Patience};
 use crate::faults::Kind;
 use crate::outages;
@@ -52,7 +52,12 @@ impl RateLimiters {
             let burst = (bursts && chance(0.5)).then(|| one_of(&[1, permits / 2 + 1, 3 * permits]));
             Limit { permits, per: if same_per { per } else { per * one_of(&[1, 2, 5]) }, burst }
         };
-        let limits: Vec<Limit> = if chance(0.2) {
+        let limits: Vec<Limit> = if crowds::is_crowd(plan) {
+            let limit = crowds::limit();
+            let (looser, spread) =
+                (Limit { permits: 2 * limit.permits, ..limit }, Limit { burst: Some(10), ..limit });
+            one_of(&[vec![limit], vec![limit], vec![limit, looser], vec![spread]])
+        } else if chance(0.2) {
             vec![Limit { permits: one_of(&[8, 20]), per, burst: Some(one_of(&[1, 3])) }]
         } else {
             (0..one_of(&[1, 2, 3])).map(limit).collect()
@@ -88,7 +93,8 @@ impl RateLimiters {
             OnUnreachable::Raise
         };
         let limiter = limit.limiter(caller, PATH).on_unreachable(choice);
-        let permits = if chance(0.5) { 1 } else { fastrand::u64(1..=limit.at_once()) };
+        let is_usual = crowds::is_crowd(&caller.plan) && chance(0.97);
+        let permits = if is_usual || chance(0.5) { 1 } else { fastrand::u64(1..=limit.at_once()) };
         let may_be_too_many = self.limits.iter().any(|limit| limit.permits.min(limit.at_once()) < permits);
         // Clients that each keep to their own numbers make no invalid call, whatever the others give.
         let may_be_invalid =
@@ -98,6 +104,7 @@ impl RateLimiters {
             (|call| format!("{call} {permits} of {}, {choice:?}", limit.permits), Moment::now());
         let (kind, trying) = (fastrand::u32(..20), caller.trying());
         match kind {
+            _ if is_usual => {}
             0 if self.updates && chance(0.33) => return self.update(caller, &limiter).await,
             0 if self.resets && chance(0.33) => return self.reset(caller, &limiter).await,
             _ => {}
@@ -144,7 +151,15 @@ impl RateLimiters {
         self.permits.lock().asks[ask].span.ended = Moment::now();
         // A call whose own timeout ends while the server is answering is refused, whatever permits are left.
         let has_timed_out = deadline.is_some_and(|deadline| world::now() >= deadline);
-        if is_allowed == Some(false) && choice != OnUnreachable::Deny && !has_timed_out {
+        // A peek that shares a write with the waiters of its client is decided just before their grants.
+        let has_shared = is_peek
+            && self
+                .permits
+                .lock()
+                .grants
+                .iter()
+                .any(|it| it.host == caller.host && it.span.ended.time == world::now());
+        if is_allowed == Some(false) && choice != OnUnreachable::Deny && !has_timed_out && !has_shared {
             self.check_refusal(caller, permits, began);
         }
         if is_allowed == Some(true) && !is_peek && choice != OnUnreachable::Allow {
@@ -304,6 +319,7 @@ impl Workload for RateLimiters {
 
     fn finish<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         async move {
+            crowds::count_draws(caller, PATH);
             let window = |limit: &Limit| if self.limits.len() == 1 { limit.window().1 } else { limit.per };
             let shortest = self.limits.iter().map(window).min().unwrap_or(0);
             let limit = |from, until| {
