@@ -6,6 +6,7 @@ use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join_all};
 use parking_lot::Mutex;
 use zkcoord::{Decision, ErrorCode, OnUnreachable, RateLimiter};
+use zkcoord_memory_server::ensemble::Millis;
 use zkcoord_world::{self as world, Host, sleep};
 
 use super::limits::{Limit, Limits};
@@ -126,7 +127,7 @@ impl RateLimiters {
                     if is_peek { ("peek", limiter.peek(permits)) } else { ("check", limiter.check(permits)) };
                 let decision = value(trying.call_with(what(call), op, try_patience()).await, expected);
                 decision
-                    .inspect(|decision| self.check(*decision, began, choice))
+                    .inspect(|decision| self.check(*decision, began, deadline, choice))
                     .map(|decision| decision.allowed)
             }
             9..12 => {
@@ -203,7 +204,7 @@ impl RateLimiters {
         value(outcome, &[ErrorCode::Indeterminate]);
     }
 
-    fn check(&self, decision: Decision, began: Moment, choice: OnUnreachable) {
+    fn check(&self, decision: Decision, began: Moment, deadline: Option<Millis>, choice: OnUnreachable) {
         let most = self.limits.iter().map(|limit| limit.window().0).max();
         check!(
             DecisionIsConsistent,
@@ -212,8 +213,10 @@ impl RateLimiters {
         );
         let chosen = if decision.allowed { OnUnreachable::Allow } else { OnUnreachable::Deny };
         check!(DecisionIsConsistent, !decision.degraded || choice == chosen, "{decision:?} with {choice:?}");
-        // A decision that was made without a server names the limit of its handle.
-        let limits = if decision.degraded {
+        // A decision that was made without a server names the limit of its client. So does a refusal at the call's timeout,
+        // if the client has not read the node yet.
+        let has_timed_out = !decision.allowed && deadline.is_some_and(|deadline| world::now() >= deadline);
+        let limits = if decision.degraded || has_timed_out {
             self.limits.clone()
         } else {
             self.given.lock().in_force(began.time, world::now())
