@@ -28,6 +28,12 @@ archive_classes() {
     rm -r "$lists" $archive.list
 }
 
+# Links all compiled crates into one folder, for the suites that call rustc themselves. Cargo gives each crate its own.
+link_crates() {
+    mkdir -p "$built/deps"
+    find "$built/build" -path '*/out/lib*' \( -name '*.rlib' -o -name '*.so' \) -exec ln -sf --target-directory "$built/deps" {} +
+}
+
 install_node() {
     place "$built/libzkcoord_node.so" "bindings-node/zkcoord.$(node --print "require('./bindings-node/platform.cjs')").node"
     rm -rf bindings-node/dist
@@ -57,6 +63,7 @@ else
     mkdir -p "$built"
     workspace build "${targets[@]}" --message-format json-render-diagnostics >"$artifacts"
     link_soname "$built"
+    link_crates
     [ "${1:-}" = --demo ] || archive_classes
 fi
 place "$built/lib_zkcoord.so" bindings-python/python/zkcoord/_zkcoord.abi3.so

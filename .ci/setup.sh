@@ -10,9 +10,9 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 source .ci/tools/debian.sh
 source .ci/tools/conda.sh
 
-CARGO_AT_LEAST=1.88
+CARGO_AT_LEAST=1.100
 PYTHON_AT_LEAST=3.11
-NODE_AT_LEAST=20.19
+NODE_AT_LEAST=26
 # The oldest supported Rust can build this version.
 NEXTEST=0.9.114
 NEXTEST_BINARY=0.9.132
@@ -122,12 +122,12 @@ install_go() {
 }
 
 install_cross_rust() {
-    conda_create rust rust{,-src,-std-x86_64-unknown-linux-gnu,-std-aarch64-apple-darwin}=1.96.0 --no-deps
+    conda_create rust rust{,-src,-std-x86_64-unknown-linux-gnu,-std-aarch64-apple-darwin}=1.100.1 --no-deps
 }
 
 install_windows() {
     local site=$conda/windows/Lib/site-packages sqlite=$node_package/node_modules/@libsql/win32-x64-msvc version
-    conda_create windows python=3.13.15 nodejs=22.22.2 --platform win-64
+    conda_create windows python=3.13.15 nodejs=26.15.1 --platform win-64
     # Wine and MinGW find their parts by relative paths, so none may be left to the system.
     unpack windows install --download-only --reinstall --no-install-recommends wine64 libwine libz-mingw-w64 nasm \
         gcc-mingw-w64-x86-64-win32 binutils-mingw-w64-x86-64 mingw-w64-{common,x86-64-dev}

@@ -64,7 +64,7 @@ in_an_unknown_layout() (
 # finds_sources OWN SOURCES HOME: runs the build script as cargo would, in a project with these folders and this CARGO_HOME.
 finds_sources() (
     local script sources
-    script=$(find "$target"/debug/build/zkcoord-zookeeper-* -name build-script-build -printf '%T@ %p\n' | sort -n | sed -n '$s/^[^ ]* //p')
+    script=$(find "$target"/debug/build/zkcoord-zookeeper -name build_script_build -printf '%T@ %p\n' | sort -n | sed -n '$s/^[^ ]* //p')
     sources=$(find "${CARGO_HOME:-$HOME/.cargo}"/registry/src -maxdepth 2 -name 'zookeeper-client-*' | sort | tail -n 1)
     cd "$(mktemp -d -p "$work")" && mkdir -p "$1" "$2" target/out && cp -r "$sources" "$2" &&
         env -i --chdir "$1" CARGO_HOME="$3" CARGO_MANIFEST_DIR="$PWD/$1" OUT_DIR="$PWD/target/out" "$script" &&

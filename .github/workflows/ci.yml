@@ -34,7 +34,7 @@ jobs:
     timeout-minutes: 90
     container:
       # Debian 12 with Rust and Python 3.11.
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       # For the sanitizers, valgrind and mount namespaces.
       options: --cap-add=SYS_PTRACE --security-opt=seccomp=unconfined --security-opt=apparmor=unconfined
     env:
@@ -51,7 +51,7 @@ jobs:
       - run: rustup component add clippy rustfmt
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: 22
+          node-version: 26
       - uses: taiki-e/install-action@ba47c86ac325773530516bb756137ac718732518 # v2.86.5
         with:
           tool: cargo-nextest@0.9.114
@@ -87,7 +87,7 @@ jobs:
     if: inputs.full || github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 30
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -99,23 +99,12 @@ jobs:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
     runs-on: ubuntu-latest
     timeout-minutes: 180
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
       - run: python3 tests/verification/simulation/mutants.py
-
-  minimum-rust:
-    runs-on: ubuntu-latest
-    timeout-minutes: 30
-    steps:
-      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
-        with:
-          persist-credentials: false
-      - run: rustup default "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)"
-      - uses: Swatinem/rust-cache@6323deb102c322ba6fcbdcafc7e3dddab59af2b6 # v2.9.2
-      - run: cargo check --locked --workspace
 
   # The test kit needs Linux. So these install from the checkout as users do, and take a lock in each language.
   other-systems:
@@ -140,7 +129,7 @@ jobs:
           python-version: "3.13"
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: 22
+          node-version: 26
       - run: python -m pip install .
       - run: npm ci
       - run: cmake -S tests/distribution/packages -B .build/c && cmake --build .build/c --config Release

@@ -18,7 +18,7 @@ jobs:
   build:
     runs-on: ubuntu-latest
     timeout-minutes: 180
-    container: rust:1.95-bookworm
+    container: rust:1.100-bookworm
     outputs:
       linux: ${{ steps.targets.outputs.linux }}
       native: ${{ steps.targets.outputs.native }}
@@ -28,7 +28,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: 22
+          node-version: 26
           package-manager-cache: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - if: github.ref_type == 'tag'
@@ -82,7 +82,7 @@ jobs:
       - run: cargo build --locked --package zkcoord-testkit
       # Rust's images have a C compiler. The certificates of the server are below /tmp.
       - run: |
-          for pair in python=python:3.11 node=node:22 c=rust:1.95; do
+          for pair in python=python:3.11 node=node:26 c=rust:1.100; do
             target/debug/zkcoord-testkit run --tls -- docker run --rm --network host --volume /tmp:/tmp --volume "$PWD:/zkcoord:ro" \
               --env ZKCOORD_TLS_HOSTS --env ZKCOORD_TLS_CA --env ZKCOORD_TLS_CERT --env ZKCOORD_TLS_KEY \
               "${pair#*=}-$SYSTEM" /zkcoord/tests/distribution/packages/try.sh "${pair%=*}" "$TARGET"
@@ -120,7 +120,7 @@ jobs:
           python-version: "3.13"
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
-          node-version: 22
+          node-version: 26
           package-manager-cache: false
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
@@ -183,7 +183,7 @@ jobs:
       - uses: actions/setup-node@249970729cb0ef3589644e2896645e5dc5ba9c38 # v6.5.0
         with:
           # Its npm has trusted publishing.
-          node-version: 24
+          node-version: 26
           package-manager-cache: false
       - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:

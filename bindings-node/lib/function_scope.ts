@@ -16,8 +16,6 @@ export async function inFunctionScope<T>(scope: number, fn: () => T | PromiseLik
     return await scopes.run([...enclosingFunctions(), scope], fn)
   } finally {
     active.delete(scope)
-    // Before Node 24, an enabled storage slows down every promise of the thread.
-    if (active.size === 0) scopes.disable()
   }
 }
 

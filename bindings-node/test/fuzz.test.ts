@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 
-import fc from 'fast-check'
+import * as fc from 'fast-check'
 import { connect, InternalError, ZkcoordError } from 'zkcoord'
 
 import { FULL, scenario, TIMEOUT } from './support.js'

@@ -83,7 +83,7 @@ scenario('the signal aborts at a loss right after the grant', async ({ client, o
 scenario('a signal that is first read after a loss has aborted, also in a blocked loop', async ({ client }) => {
   const guard = await (await client()).mutex('/lock').acquire()
   guard.maxHold(1)
-  for (const end = Date.now() + TIMEOUT; guard.isHeld; ) assert(Date.now() < end)
+  for (const end = Date.now() + TIMEOUT; guard.isHeld;) assert(Date.now() < end)
   assert(guard.signal.reason instanceof LockLostError)
 })
 

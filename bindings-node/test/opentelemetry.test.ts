@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { context, metrics, SpanStatusCode, trace } from '@opentelemetry/api'
 import { AsyncLocalStorageContextManager } from '@opentelemetry/context-async-hooks'
 import { type DataPoint, type Histogram, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics'
-import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace'
 import { AcquireTimeoutError, InvalidArgumentError, instrument } from 'zkcoord'
 
 import { eventually, scenario } from './support.js'
@@ -83,7 +83,7 @@ scenario('a replaced client keeps its counts, and none is reported twice', async
 scenario('an acquire has a span below its parent', async ({ client }) => {
   const [one, exporter] = [await client(), new InMemorySpanExporter()]
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable())
-  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }))
+  trace.setGlobalTracerProvider(new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter })] }))
   const end = instrument(one, { tracerProvider: trace })
   const mutex = one.mutex('/lock', { name: 'a' })
   const [request, token] = await trace.getTracer('test').startActiveSpan('request', async (span) => {

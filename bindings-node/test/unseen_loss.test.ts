@@ -115,7 +115,7 @@ scenario('a signal aborts by the release if a blocked loop has kept it from that
   const signal = await (await client()).mutex('/lock').run((guard) => {
     const { signal } = guard
     guard.maxHold(1)
-    for (const end = Date.now() + TIMEOUT; guard.isHeld; ) assert(Date.now() < end)
+    for (const end = Date.now() + TIMEOUT; guard.isHeld;) assert(Date.now() < end)
     return signal
   })
   assert(signal.reason instanceof LockLostError)

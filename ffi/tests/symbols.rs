@@ -39,8 +39,8 @@ fn declared() -> BTreeSet<&'static str> {
 
 /// Returns the path of the library. `cargo test` does not build it, because no Rust test links it.
 fn library() -> String {
-    // TARGET/PROFILE/deps/symbols-HASH
-    let library = std::env::current_exe().unwrap().parent().unwrap().with_file_name("libzkcoord.so");
+    // TARGET/PROFILE/build/PACKAGE/HASH/out/TEST
+    let library = std::env::current_exe().unwrap().ancestors().nth(5).unwrap().join("libzkcoord.so");
     // The suites run nextest, and have built it.
     if std::env::var_os("NEXTEST").is_none() || !library.is_file() {
         // With the examples, the dependencies have the features that they have in `cargo test`, and are not compiled again.

@@ -93,7 +93,7 @@ impl<M: Model> Ledger<M> {
         };
         // If there is no dedupe record yet, drop the cached node and read it again after the record is created. Until the node
         // has that child, another client could delete and recreate it unnoticed.
-        memory.node = Some(node).filter(|_| memory.dedupe_version().is_some());
+        memory.node = memory.dedupe_version().is_some().then_some(node);
         let Ok(link) = session.link().await else { return Ok(()) };
         memory.number += 1;
         let content = context.shared::<Records>().content(memory.number);

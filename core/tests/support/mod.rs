@@ -231,8 +231,8 @@ pub(crate) fn in_own_process(test: &str, body: impl FnOnce()) {
 
 /// The command that runs one of the examples.
 pub(crate) fn example(name: &str) -> Command {
-    let tests = std::env::current_exe().unwrap();
-    let example = tests.parent().unwrap().with_file_name("examples").join(name);
+    // TARGET/PROFILE/build/PACKAGE/HASH/out/TEST
+    let example = std::env::current_exe().unwrap().ancestors().nth(5).unwrap().join("examples").join(name);
     assert!(example.is_file(), "{} is missing: run `cargo build -p zkcoord --examples`", example.display());
     Command::new(example)
 }

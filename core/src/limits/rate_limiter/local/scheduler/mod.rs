@@ -271,7 +271,7 @@ impl Scheduler {
         match outcome {
             Ok(reservation) => {
                 let RequestOutcome { slots, refused, deferred, reservations, decided, .. } = reservation;
-                self.served = Some(decided).filter(|_| !slots.is_empty()).or(self.served);
+                self.served = (!slots.is_empty()).then_some(decided).or(self.served);
                 // The offer may have become stricter while the request was in flight.
                 let limits = reservations.limit().zip(self.own_limit(&reservations));
                 let is_too_loose =

@@ -287,7 +287,7 @@ fn use_permits(rng: &mut fastrand::Rng, limit: &Limit) -> Vec<i64> {
             for _ in 0..slot.permits {
                 // A permit cannot be used before it was granted.
                 let is_used = rng.u8(0..4) > 0;
-                let at = Some(rng.i64(slot.from.max(moment)..=slot.until)).filter(|_| is_used);
+                let at = is_used.then_some(rng.i64(slot.from.max(moment)..=slot.until));
                 used.extend(at);
                 let usage = Usage { slot: Slot { permits: 1, ..slot }, until: at };
                 usages.push((at.unwrap_or(slot.until + 1), usage));
