@@ -86,7 +86,7 @@ const MAX_WAIT_PER_COMPETITOR: Duration = Duration::from_millis(20);
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 /// A node with this many clients is crowded for one that is refused twice within [`CROWDED_WITHIN`] successful writes.
-const MIN_CROWD: u32 = 16;
+pub(crate) const MIN_CROWD: u32 = 16;
 const CROWDED_WITHIN: u64 = 16;
 
 /// The cap on `Fairness::refused`. The back-off of step 6 assumes up to 2^`refused` competitors.

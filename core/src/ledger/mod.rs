@@ -66,6 +66,7 @@ use batch::Request;
 use batch_window::BatchWindow;
 pub(crate) use cleanup::{Cleanups, clean_up, delete_each, page_size, shuffled_children, spawn_cleanup};
 use expired::ExpiringNode;
+pub(crate) use fairness::MIN_CROWD;
 use node::Node;
 pub(crate) use node::conditional_writes;
 use pending::{Pending, Writer};

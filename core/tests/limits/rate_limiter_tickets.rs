@@ -110,6 +110,37 @@ fn the_limit_holds_while_responses_are_lost_and_the_tickets_are_deleted() {
 }
 
 #[test]
+fn a_busy_client_leaves_permits_for_the_checks_of_a_fleet() {
+    let fleet = Fleet::new();
+    fleet.work(|| fleet.await_draws(50));
+    let busy = fleet.sandbox.client_with(&fleet.proxy.address(), IDLING_SESSION);
+    let is_stopped = AtomicBool::new(false);
+    let check = |client: &Client, pause| {
+        let (limiter, mut allowed) = (client.rate_limiter("/limit", PERMITS, PER), 0);
+        while !is_stopped.load(Ordering::Relaxed) {
+            if limiter.check(1).timeout(TIMEOUT).wait().unwrap().allowed {
+                fleet.granted.fetch_add(1, Ordering::Relaxed);
+                allowed += 1;
+            }
+            thread::sleep(pause);
+        }
+        allowed
+    };
+    thread::scope(|scope| {
+        let stop = Stop(&is_stopped);
+        scope.spawn(|| check(&busy, Duration::from_millis(1)));
+        fleet.await_grants(2 * PERMITS);
+        let others = fleet.clients.iter();
+        let others: Vec<_> =
+            others.map(|client| scope.spawn(|| check(client, Duration::from_millis(100)))).collect();
+        fleet.await_grants(4 * PERMITS);
+        drop(stop);
+        let allowed: u64 = others.into_iter().map(|other| other.join().unwrap()).sum();
+        assert!(allowed >= PERMITS, "{allowed} of {} permits", 4 * PERMITS);
+    });
+}
+
+#[test]
 fn a_pool_of_a_newer_release_is_left_alone() {
     let fleet = Fleet::new();
     let (observer, path) = (&fleet.sandbox.observer, |path| fleet.sandbox.path(path));

@@ -27,6 +27,9 @@ const FIELDS: usize = 8;
 /// A refill keeps at most this many entries of earlier tickets, for the clients that have not read theirs yet.
 const MAX_EARLIER_ENTRIES: usize = 32;
 
+/// The round trips of a try that refills the pool: a read, a draw and a write.
+const REFILL_ROUND_TRIPS: u32 = 3;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Pool(Vec<Entry>);
 
@@ -142,6 +145,12 @@ impl Snapshot {
         let waiting = (self.undrawn - draw.tickets.end).clamp(0, limit.max_permits() as i64 / 8);
         let (mut first, end) =
             (draw.tickets.end, end.min(draw.tickets.end + limit.max_prefetch() as i64 + waiting));
+        // For tries, queue only the permits that are likely to be drawn before the next refill. A client that writes, as for a
+        // `check` of several permits, cannot use the pool, and would otherwise never find a free permit.
+        let missed = self.pool.0.last().map_or(0, |last| (draw.tickets.start - last.end()).max(0));
+        let soon = micros(draw.round_trip * REFILL_ROUND_TRIPS) / limit.pace(1).max(1);
+        let is_try = request.demands.iter().all(|demand| demand.wait_limit == WaitLimit::None);
+        let queued_end = if is_try { end.min(first + missed + waiting + soon) } else { end };
         let mut entries: Vec<_> =
             self.pool.of(0..draw.tickets.start).filter(|it| it.slot.until >= draw.time).collect();
         entries.drain(..entries.len().saturating_sub(MAX_EARLIER_ENTRIES));
@@ -151,7 +160,7 @@ impl Snapshot {
         let queued_length = usual.max(shortest * 3 / 2);
         let idle_length = if queue.or(self.node.paced_from).is_none() { shortest * 5 } else { 0 };
         let free_length = queued_length.max(idle_length.min(limit.length() / 8));
-        for is_free in [true, false] {
+        for (is_free, end) in [(true, end), (false, queued_end)] {
             let permits = (end - first).max(0) as u64;
             let block = Request {
                 role: request.role,
@@ -205,7 +214,7 @@ impl Pool {
     /// Returns the parts of the entries that belong to these tickets.
     fn of(&self, tickets: Range<i64>) -> impl Iterator<Item = Entry> {
         self.0.iter().filter_map(move |entry| {
-            let (first, end) = (entry.first.max(tickets.start), entry.first + entry.slot.permits as i64);
+            let (first, end) = (entry.first.max(tickets.start), entry.end());
             let permits = u64::try_from(end.min(tickets.end) - first).ok().filter(|permits| *permits > 0)?;
             Some(Entry { first, slot: Slot { permits, ..entry.slot }, ..*entry })
         })
@@ -237,6 +246,11 @@ impl Pool {
 }
 
 impl Entry {
+    /// Returns the ticket after its last one.
+    fn end(&self) -> i64 {
+        self.first + self.slot.permits as i64
+    }
+
     fn decode(row: &[u8]) -> Option<Entry> {
         let fields: Vec<_> = row.as_chunks().0.iter().copied().map(i64::from_be_bytes).collect();
         let [first, permits, from, start, closes, until, epoch, is_distant @ (0 | 1)] = fields[..] else {

@@ -32,6 +32,7 @@ impl Scheduler {
         clients: u32,
         verdicts: &mut Vec<(Caller, Verdict)>,
     ) -> Option<Request> {
+        self.routing.clients = clients;
         let returns = self.return_surplus(now);
         let covered = self.covered().min(self.waiters.len());
         let demands = match self.may_demand(covered, now) {
@@ -62,7 +63,7 @@ impl Scheduler {
             self.permit_cache.forget_used();
         }
         let (prefetch_now, prefetch_later) = match prefetches && !is_drawn {
-            true => (self.prefetch_now(now.instant), self.prefetch.amount_later(now.instant)),
+            true => (self.prefetch_now(now.instant), self.prefetch_later(now.instant)),
             false => (0, 0),
         };
         // Treat the callers as a loop only if one of them is willing to wait. `try_acquire` cannot use a permit that becomes free
@@ -160,7 +161,7 @@ impl Scheduler {
         if reservations.free_from(1) <= leader.latest {
             return is_short_of(self.prefetch_now(now.instant));
         }
-        let amount = self.prefetch.amount_later(now.instant);
+        let amount = self.prefetch_later(now.instant);
         // Wait until the whole amount becomes free soon, so that the client does not send a request for each permit.
         is_short_of(amount)
             && reservations.all_free_from(amount - spare) <= leader.latest.saturating_add(self.lookahead)

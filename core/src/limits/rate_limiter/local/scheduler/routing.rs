@@ -4,10 +4,13 @@
 //!    withdrawn if the node is crowded (`ledger/fairness.rs`). The client then draws, and prefetches nothing.
 //! 2. It writes again when the tickets are gone, or when few clients are left to draw them.
 //! 3. If tickets fail a client, it does without them for [`REST`], and backs off after refused writes as usual. Then it draws again.
+//! 4. Among many clients, none prefetches future permits for callers that do not wait, even if it still writes. The last writers no
+//!    longer collide, so they would never turn to tickets, and would take every permit before the others could find it free.
 
 use std::time::Duration;
 
 use super::{Now, Scheduler};
+use crate::ledger::MIN_CROWD;
 use crate::limits::rate_limiter::local::tickets::Detour;
 use crate::limits::rate_limiter::shared::{Demand, Route, WaitLimit};
 use crate::util::time::Instant;
@@ -34,6 +37,10 @@ const REST: Duration = Duration::from_secs(2);
 pub(super) struct Routing {
     mode: Mode,
     tight_calls: u8,
+    /// `true` if the last call was not willing to wait.
+    was_try: bool,
+    /// The number of clients that have written the node lately.
+    pub(super) clients: u32,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -59,11 +66,12 @@ impl Routing {
 }
 
 impl Scheduler {
-    /// Notes how soon after the last grant a call has come.
+    /// Notes whether a call waits, and how soon after the last grant it has come.
     pub(super) fn note_gap(&mut self, wait_limit: WaitLimit, instant: Instant) {
         // Only callers that wait can use the permits that are prefetched for a loop.
         let is_tight = wait_limit != WaitLimit::None
             && self.prefetch.was_granted_within(self.limit.slot_length() / BUSY_PERMITS, instant);
+        self.routing.was_try = wait_limit == WaitLimit::None;
         let calls = &mut self.routing.tight_calls;
         *calls = calls.saturating_add_signed(if is_tight { 1 } else { -1 }).min(MAX_TIGHT_CALLS);
     }
@@ -81,6 +89,12 @@ impl Scheduler {
                 && self.prefetch.was_granted_within(self.limit.slot_length(), instant));
         // The pool holds permits that are booked in advance, which a slow limiter does not allow.
         self.limit.max_prefetch() > 1 && !is_resting && !is_busy && !self.is_closing
+    }
+
+    /// Returns how many permits to prefetch among those that are not free yet (step 4).
+    pub(super) fn prefetch_later(&self, instant: Instant) -> u64 {
+        let Routing { was_try, clients, .. } = self.routing;
+        if was_try && clients >= MIN_CROWD { 0 } else { self.prefetch.amount_later(instant) }
     }
 
     /// Returns the route of a request with these demands, which are those of the waiters from `covered` on (step 1).
