@@ -17,9 +17,9 @@ _FRAMES = 3
 _MAX_CACHED = 4096
 _LIBRARIES = frozenset({"zkcoord", "contextlib", "asyncio", "threading", "concurrent", "runpy"})
 
-# The text for each instruction, or "" in a library. Finding a line is slow, and so is hashing a code object. Each
-# entry keeps its code alive, so that the id stays unique.
-_texts: dict[tuple[int, int], tuple[CodeType, str]] = {}
+# The text for each instruction: "" in a library, and `None` where an event loop runs a task. Finding a line is slow,
+# and so is hashing a code object. Each entry keeps its code alive, so that the id stays unique.
+_texts: dict[tuple[int, int], tuple[CodeType, str | None]] = {}
 
 _fixed_site = ""
 
@@ -37,6 +37,8 @@ def call_site() -> str:
     while frame and len(found) < _FRAMES:
         if text := (_texts.get((id(frame.f_code), frame.f_lasti)) or _describe(frame))[1]:
             found.append(text)
+        elif text is None:
+            break  # The frames beyond it only show where the loop was started.
         frame = frame.f_back
     return " < ".join(found)
 
@@ -75,11 +77,12 @@ def announce_block() -> None:
     announce("", blocks_thread=False, may_move=_package(frame) in ("contextlib", "concurrent"))
 
 
-def _describe(frame: FrameType) -> tuple[CodeType, str]:
+def _describe(frame: FrameType) -> tuple[CodeType, str | None]:
     if len(_texts) >= _MAX_CACHED:
         _texts.clear()
     code = frame.f_code
-    entry = code, "" if _package(frame) in _LIBRARIES else _text(code, frame.f_lineno)
+    text = "" if _package(frame) in _LIBRARIES else _text(code, frame.f_lineno)
+    entry = code, None if frame.f_globals.get("__name__") == "asyncio.events" else text
     _texts[id(code), frame.f_lasti] = entry
     return entry
 
