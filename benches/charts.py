@@ -270,6 +270,18 @@ def fleet(part: Result, hot: Result) -> str:
     return table(["call", "keys", *map(heading, labels)], lines)
 
 
+def processes(part: Result) -> str:
+    """Returns a table of the rates of many processes, with the quorum writes of an operation in parentheses."""
+    labels = ("zkcoord", PYTHON, "zkcoord, Node", "Curator", "kazoo")
+    lines = []
+    for workload in part["workloads"]:
+        rows = (by_label(workload).get(label) for label in labels)
+        cells = (f"{row['ops_per_s']:,.0f} ({row['writes']:.1f})" if row else "" for row in rows)
+        bound = f"{workload['bound']:,.0f}" if workload["bound"] else ""
+        lines.append([workload["title"], str(workload["processes"]), *cells, bound])
+    return table(["workload", "processes", *map(heading, labels), "bound"], lines)
+
+
 def rates(part: Result, labels: tuple[str, ...], decimals: int = 0) -> str:
     """Returns a table of the rates of these contestants."""
     lines = []
@@ -337,6 +349,7 @@ def page(text: str, parts: dict[str, Result]) -> str:
         "headline-zh": headline(compared, translated=True),
         "paths": peers([parts["paths"]], paths),
         "fleet": fleet(parts["fleet"], parts["hot"]),
+        "processes": processes(parts["processes"]),
         "three-nodes": rates(parts["three-nodes"], ("zkcoord", "Curator", "crate", PYTHON, "kazoo")),
         "wide": rates(parts["wide"], ("zkcoord", "Curator", PYTHON, "kazoo"), decimals=1),
         "service": rates(parts["service"], service),
