@@ -12,11 +12,16 @@ from zkcoord import Client, aio
 # A grace period that outlasts the test.
 LONG = 3600
 
+# The service polls a list. A handler that sets an Event deadlocks if it has interrupted that Event's `wait`, and Python
+# misses a signal that arrives just before it blocks.
 SERVICE = """
 import signal, threading, time
+def until_stopped():
+    while not stopped:
+        time.sleep(0.01)
 def step():
     print("begun", flush=True)
-    stopped.wait()
+    until_stopped()
     print("stopping", flush=True)
     sys.stdin.readline()
 def bare():
@@ -31,18 +36,18 @@ def block():
 def close(*_):
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     client.close()
-    stopped.set()
+    stopped.append(True)
 def leave(*_):
-    stopped.set()
+    stopped.append(True)
     sys.exit()
-stopped = threading.Event()
+stopped = []
 with zkcoord.connect(hosts, grace_period=3600) as client:
 """
 STOPS = {
     "a handler closes under a block": "signal.signal(signal.SIGTERM, close); block()",
     "a handler closes under try": "signal.signal(signal.SIGTERM, close); bare()",
     "a handler exits beside a worker": (
-        "signal.signal(signal.SIGTERM, leave); threading.Thread(target=bare).start(); time.sleep(3600)"
+        "signal.signal(signal.SIGTERM, leave); threading.Thread(target=bare).start(); until_stopped()"
     ),
 }
 

@@ -124,13 +124,17 @@ LOOPS = [
 ]
 
 threading.excepthook = lambda raised: fail(raised.exc_value)
-signal.signal(signal.SIGTERM, lambda *_: stopping.set())
+# The handler sets no Event, which would deadlock if it had interrupted that Event's `wait`.
+signals = []
+signal.signal(signal.SIGTERM, lambda number, _: signals.append(number))
 threads = [threading.Thread(target=repeat, args=[step]) for step in STEPS]
 threads += [threading.Thread(target=loop) for loop in LOOPS]
 with client, client.group("/workers").join(str(os.getpid()), zkcoord.__version__.encode()):
     for thread in threads:
         thread.start()
-    stopping.wait()
+    while not signals:
+        time.sleep(0.01)
+    stopping.set()
     for loop in (election, shards, job):
         loop.leave()
     for thread in threads:
