@@ -5,31 +5,29 @@ use std::panic::Location;
 use std::sync::{Arc, Weak};
 
 use super::guard::Guard;
-use super::why::{Origin, Registration, Site, Wanted};
+use super::why::{Call, Origin, Site, Wanted};
 use crate::context::{Context, SharedContext};
 use crate::op::{Deadline, Op, Tracker};
 
 struct Recording {
     location: &'static Location<'static>,
     unstarted: Option<(Wanted, Weak<Context>)>,
-    registration: Option<Registration>,
+    call: Option<Arc<Call>>,
 }
 
 impl Tracker for Recording {
     fn start(&mut self, deadline: Deadline, is_blocking: bool) {
         let origin = Origin::take(Site::Rust(self.location), is_blocking);
-        self.registration = self
-            .unstarted
-            .take()
-            .map(|(wanted, context)| Registration::new(origin, wanted, context, deadline));
+        self.call =
+            self.unstarted.take().map(|(wanted, context)| Call::start(origin, wanted, context, deadline));
     }
 
     fn succeed(self: Box<Self>, guard: &dyn Any) {
         // In a child of fork(), a guard has no holds.
         let holds = guard.downcast_ref().map_or(&[][..], Guard::holds);
-        if let Some(registration) = self.registration.filter(|_| !holds.is_empty()).map(Arc::new) {
-            registration.call.note_granted();
-            holds.iter().for_each(|hold| hold.attach(Box::new(registration.clone())));
+        if let Some(call) = self.call.filter(|_| !holds.is_empty()) {
+            call.note_granted();
+            holds.iter().for_each(|hold| hold.set_call(call.clone()));
         }
     }
 }
@@ -44,9 +42,6 @@ impl<T> Op<T> {
         guard_of: fn(&T) -> Option<&dyn Any>,
     ) -> Op<T> {
         let unstarted = wanted.zip(context.get().ok().map(Arc::downgrade));
-        self.tracked(
-            Box::new(Recording { location: Location::caller(), unstarted, registration: None }),
-            guard_of,
-        )
+        self.tracked(Box::new(Recording { location: Location::caller(), unstarted, call: None }), guard_of)
     }
 }

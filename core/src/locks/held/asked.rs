@@ -1,11 +1,9 @@
 //! What a held node and its holds contribute to the answer for `zkcoord why`.
 
-use std::sync::Arc;
-
 use super::hold::Hold;
 use super::{HeldNode, HoldState};
 use crate::locks::why::answer::Asked;
-use crate::locks::why::{Call, Origin, Registration, Site};
+use crate::locks::why::{Origin, Site};
 
 impl HeldNode {
     /// Answers if the node has been written since it was last read, because that is how another client asks.
@@ -25,11 +23,6 @@ impl HeldNode {
 }
 
 impl Hold {
-    /// Returns the call that has got this hold. If one recipe acquires through another, that is the outer call.
-    pub(crate) fn call(&self) -> Option<Arc<Call>> {
-        self.last_attached(|registration: &Arc<Registration>| registration.call.clone())
-    }
-
     /// Records that the block or function with the id `scope` starts under this hold, on this thread.
     pub(crate) fn note_block(&self, scope: u64) {
         let origin = Origin::take(Site::Text(String::new()), true);

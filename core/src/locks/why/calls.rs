@@ -2,7 +2,7 @@
 //! a thread may hold a lock of one client while it waits for that of another.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
@@ -34,9 +34,11 @@ impl Wanted {
     }
 }
 
-/// An acquire that waits, or whose guard has not been released.
+/// An acquire that waits, or whose guard has not been released. It stays in the table until it is dropped.
 #[derive(Debug)]
 pub(crate) struct Call {
+    table: Arc<Table>,
+    key: u64,
     pub(super) origin: Origin,
     pub(super) wanted: Wanted,
     pub(super) context: Weak<Context>,
@@ -57,6 +59,27 @@ pub(super) struct State {
 }
 
 impl Call {
+    /// Records a call that starts now.
+    pub(crate) fn start(
+        origin: Origin,
+        wanted: Wanted,
+        context: Weak<Context>,
+        deadline: Deadline,
+    ) -> Arc<Call> {
+        let (table, started, state) = (Table::get(), Instant::now(), Mutex::default());
+        let key = table.next_key.fetch_add(1, Ordering::Relaxed);
+        let call = Arc::new(Call { table, key, origin, wanted, context, started, deadline, state });
+        let mut entries = call.table.entries.lock();
+        entries.calls.insert(key, Arc::downgrade(&call));
+        // A call can only wait for itself beside another one, so a program with one lock at a time needs no task.
+        let needs_task = entries.calls.len() > 1 && !std::mem::replace(&mut entries.has_task, true);
+        drop(entries);
+        if needs_task {
+            own_waits::start(&call.table);
+        }
+        call
+    }
+
     pub(super) fn is_waiting(&self) -> bool {
         self.state.lock().granted.is_none()
     }
@@ -95,17 +118,25 @@ impl Call {
     }
 }
 
+impl Drop for Call {
+    fn drop(&mut self) {
+        if self.table.process.is_current() {
+            self.table.entries.lock().calls.remove(&self.key);
+        }
+    }
+}
+
 #[derive(Debug)]
 pub(super) struct Table {
     process: Process,
+    next_key: AtomicU64,
     pub(super) entries: Mutex<Entries>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Entries {
     /// The calls, in the order of their starts.
-    pub(super) calls: BTreeMap<u64, Arc<Call>>,
-    last_key: u64,
+    pub(super) calls: BTreeMap<u64, Weak<Call>>,
     /// `true` while the task of `own_waits.rs` runs.
     pub(super) has_task: bool,
     /// The places whose waits have been warned of.
@@ -122,7 +153,7 @@ impl Table {
             if let Some(table) = table.as_ref().filter(|table| table.process.is_current()) {
                 return table.clone();
             }
-            // Leak the parent's table, whose calls must not be dropped here.
+            // Leak the parent's table, which another thread may have been changing.
             std::mem::forget(Option::clone(&table));
             TABLE.compare_and_swap(&table, Some(Arc::new(Table::new())));
         }
@@ -135,56 +166,10 @@ impl Table {
     }
 
     fn new() -> Table {
-        Table { process: Process::current(), entries: Mutex::default() }
+        Table { process: Process::current(), next_key: AtomicU64::new(0), entries: Mutex::default() }
     }
 
     pub(super) fn calls(&self) -> Vec<Arc<Call>> {
-        self.entries.lock().calls.values().cloned().collect()
-    }
-}
-
-/// Keeps a call in the table until it is dropped.
-pub(crate) struct Registration {
-    table: Arc<Table>,
-    key: u64,
-    pub(crate) call: Arc<Call>,
-}
-
-impl Registration {
-    /// Records a call that starts now.
-    pub(crate) fn new(
-        origin: Origin,
-        wanted: Wanted,
-        context: Weak<Context>,
-        deadline: Deadline,
-    ) -> Registration {
-        let call = Arc::new(Call {
-            origin,
-            wanted,
-            context,
-            started: Instant::now(),
-            deadline,
-            state: Mutex::default(),
-        });
-        let table = Table::get();
-        let mut entries = table.entries.lock();
-        entries.last_key += 1;
-        let key = entries.last_key;
-        entries.calls.insert(key, call.clone());
-        // A call can only wait for itself beside another one, so a program with one lock at a time needs no task.
-        let needs_task = entries.calls.len() > 1 && !std::mem::replace(&mut entries.has_task, true);
-        drop(entries);
-        if needs_task {
-            own_waits::start(&table);
-        }
-        Registration { table, key, call }
-    }
-}
-
-impl Drop for Registration {
-    fn drop(&mut self) {
-        if self.table.process.is_current() {
-            self.table.entries.lock().calls.remove(&self.key);
-        }
+        self.entries.lock().calls.values().filter_map(Weak::upgrade).collect()
     }
 }

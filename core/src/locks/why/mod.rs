@@ -17,6 +17,6 @@ mod origin;
 mod own_waits;
 pub(crate) mod question;
 
-pub(crate) use calls::{Call, Registration, Wanted};
+pub(crate) use calls::{Call, Wanted};
 pub use origin::Origin;
 pub(crate) use origin::Site;
