@@ -163,6 +163,12 @@ def test_a_wait_that_other_code_may_end_is_only_a_cycle(sandbox, start, source):
     assert (found["deadlock"], found["cycle"]) == ([], [sandbox.root + "/lock"])
 
 
+def test_a_cycle_names_the_timeout_that_may_end_it(sandbox, start):
+    start("guard = mutex.acquire(); ready(); mutex.acquire(timeout=3600)")
+    report(sandbox, until=lambda found: found["cycle"])
+    assert eventually(lambda: "one of these calls times out in" in call(sandbox, "why", "/lock").out)
+
+
 HEALTHY = {
     "another thread": "threading.Thread(target=lambda: (time.sleep(0.1), mutex.acquire())).start()\nwith mutex: hang()",
     "another task": "async def work(c):\n async def hold():\n"

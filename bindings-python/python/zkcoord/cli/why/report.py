@@ -36,10 +36,10 @@ class Report:
         """Returns the report for a terminal. What the holders have written is escaped."""
         lines = [line for path, lock in self.locks.items() for line in self._lock_lines(path, lock)]
         if self._deadlock:
-            lines.append(f"deadlock: {', '.join(map(self._shown, self._deadlock))}{self._first_timeout()}")
+            lines.append(self._verdict("deadlock", self._deadlock, ""))
         if self._cycle:
             unless = "unless a guard was passed on, or one of these calls is not awaited"
-            lines.append(f"cycle: {', '.join(map(self._shown, self._cycle))}; it does not end, {unless}")
+            lines.append(self._verdict("cycle", self._cycle, f"; it is a deadlock, {unless}"))
         return "\n".join(map(printable, lines))
 
     def as_json(self) -> dict[str, object]:
@@ -55,8 +55,11 @@ class Report:
         ]
         return {"locks": locks, "deadlock": self._deadlock, "cycle": self._cycle}
 
-    def _first_timeout(self) -> str:
-        answers = [holder.answer for path in self._deadlock for holder in self.locks[path].holders]
+    def _verdict(self, name: str, paths: list[str], caveat: str) -> str:
+        return f"{name}: {', '.join(map(self._shown, paths))}{caveat}{self._first_timeout(paths)}"
+
+    def _first_timeout(self, paths: list[str]) -> str:
+        answers = [holder.answer for path in paths for holder in self.locks[path].holders]
         waits = [wait for answer in answers if answer for hold in answer.holds for wait in hold.waits]
         left = [wait.time_left for wait in waits if wait.time_left is not None]
         return f"; one of these calls times out in {seconds(min(left))}, which may end it" if left else ""
