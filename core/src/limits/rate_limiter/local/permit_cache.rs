@@ -213,7 +213,9 @@ impl PermitCache {
     }
 
     fn note_use(&mut self, slot: Slot, used: Option<i64>) {
-        let kind = |slot: &Slot, used: Option<i64>| (slot.until, slot.status, slot.epoch, used.is_some());
+        let kind = |slot: &Slot, used: Option<i64>| {
+            (slot.until, slot.status, slot.epoch, slot.is_counted_in_full, used.is_some())
+        };
         match self.unreported.last_mut() {
             Some(last) if kind(&last.slot, last.until) == kind(&slot, used) => {
                 last.slot.permits += slot.permits;

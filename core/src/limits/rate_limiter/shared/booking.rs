@@ -156,8 +156,7 @@ impl Booker<'_> {
         if due <= self.now.latest {
             return self.book(permits, from, is_estimate);
         }
-        let (until, status) = (from.saturating_add(self.length), SlotStatus::Place { due });
-        let place = Slot { from, start: from, until, permits, status, epoch: self.node.epoch() };
+        let place = Slot { status: SlotStatus::Place { due }, ..self.slot(permits, from) };
         push(&mut self.bookings.slots, place);
     }
 
@@ -193,7 +192,9 @@ impl Booker<'_> {
         let until = start.saturating_add(self.length);
         let is_distant = until > self.now.earliest.saturating_add(micros(LIMIT_CHANGE_GRACE));
         let status = if is_distant { SlotStatus::Distant } else { SlotStatus::Certain };
-        Slot { from: from.max(self.now.earliest), start, until, permits, status, epoch: self.node.epoch() }
+        let (from, epoch) = (from.max(self.now.earliest), self.node.epoch());
+        let is_counted_in_full = self.node.relies_on_burst(self.request.own_permits);
+        Slot { from, start, until, permits, status, epoch, is_counted_in_full }
     }
 }
 

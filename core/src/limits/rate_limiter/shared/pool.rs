@@ -87,6 +87,10 @@ impl Snapshot {
         let Some(limit) = self.node.limit().filter(|_| !expected.is_reconfigured) else {
             return Ok(Plan::Write);
         };
+        // The burst window does not count the slots of a pool in full.
+        if self.node.relies_on_burst(request.own_permits) {
+            return Ok(Plan::Write);
+        }
         let uncertainty = now.latest - now.earliest;
         let Some(draw) = draw else {
             // Allow for the clients that will draw before this one, because the slot of a caller that times out is wasted.
@@ -258,7 +262,8 @@ impl Entry {
         };
         let permits = u64::try_from(permits).ok().filter(|permits| (1..=MAX_PERMITS).contains(permits))?;
         let status = if is_distant == 1 { SlotStatus::Distant } else { SlotStatus::Certain };
-        let slot = Slot { from, start, until, permits, status, epoch: Epoch(epoch) };
+        let slot =
+            Slot { from, start, until, permits, status, epoch: Epoch(epoch), is_counted_in_full: false };
         (u32::try_from(first).is_ok() && [0, from, start, until].is_sorted()).then_some(Entry {
             first,
             closes,

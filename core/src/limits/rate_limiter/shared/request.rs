@@ -97,6 +97,8 @@ pub(crate) struct Request {
     pub(crate) route: Route,
     pub(crate) offer: Offer,
     pub(crate) role: Role,
+    /// The fewest permits that the main window of one of the client's handles allows.
+    pub(crate) own_permits: u64,
     /// The permits to restore if the offer lengthens the window.
     pub(crate) history: Option<Arc<History>>,
     pub(crate) usages: Vec<Usage>,
@@ -136,6 +138,7 @@ impl Request {
             route: Route::Write,
             offer,
             role: if matches!(command, Command::Reserve) { Role::Own } else { Role::Fallback },
+            own_permits: u64::MAX,
             history: None,
             usages: Vec::new(),
             claims: Vec::new(),

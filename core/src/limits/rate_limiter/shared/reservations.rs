@@ -42,6 +42,12 @@ impl Reservations {
         self.configuration.is_some_and(|configuration| configuration.is_updated)
     }
 
+    /// Returns whether only the burst window keeps a handle within its limit of `own_permits`. That happens if the limit in force
+    /// combines the handle's with one that has a longer period (`strictness.rs`).
+    pub(crate) fn relies_on_burst(&self, own_permits: u64) -> bool {
+        !self.is_updated() && self.limit().is_some_and(|limit| limit.max_permits() > own_permits)
+    }
+
     /// Returns the earliest time at which `permits` may be used, or `i64::MIN` if they may be used at any time. Later
     /// reservations by other clients can only postpone that time.
     pub(crate) fn free_from(&self, permits: u64) -> i64 {
@@ -327,13 +333,13 @@ impl Reservations {
 
 /// Returns the moment until which the window with this index counts the permits of a slot.
 pub(super) fn counted_until(slot: Slot, index: usize, window: &Window) -> i64 {
-    match index {
-        // The main window counts the permits until the end of their slot.
-        0 => slot.until,
-        // For the burst window, cap the slot at the default length. That window can be as short as a round trip, so counting a
-        // lengthened slot in full would block it.
-        _ => slot.until.min(slot.start.saturating_add(window.length() / SLOTS_PER_WINDOW)),
+    // A window that enforces a limit counts the permits until the end of their slot.
+    if index == 0 || slot.is_counted_in_full {
+        return slot.until;
     }
+    // A window that only spreads them caps the slot at the default length. It can be as short as a round trip, so counting a
+    // lengthened slot in full would block it.
+    slot.until.min(slot.start.saturating_add(window.length() / SLOTS_PER_WINDOW))
 }
 
 #[cfg(test)]

@@ -24,6 +24,8 @@ pub(crate) struct Slot {
     pub(crate) status: SlotStatus,
     /// The node's epoch when the permits were reserved.
     pub(crate) epoch: Epoch,
+    /// `true` if the burst window, too, counts the permits until the end of the slot.
+    pub(crate) is_counted_in_full: bool,
 }
 
 /// Whether the permits of a slot count against the limit, and what happens to them when the limit changes.

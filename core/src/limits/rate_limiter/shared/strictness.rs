@@ -21,7 +21,8 @@ impl Limit {
     /// second and 100 a minute, that is 100 a minute with a burst of 10.
     ///
     /// It has the longer window even if the limit with the shorter one is stricter. Otherwise the node would forget permits that
-    /// still count once the longer window applies alone.
+    /// still count once the longer window applies alone. The burst window may then be all that enforces the shorter one
+    /// ([`relies_on_burst`](super::Reservations::relies_on_burst)).
     pub(crate) fn stricter(self, other: Limit) -> Limit {
         let length = self.length().max(other.length());
         if self.length() == length && self.is_within(&other) {

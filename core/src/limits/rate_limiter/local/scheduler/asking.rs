@@ -77,6 +77,7 @@ impl Scheduler {
             route,
             offer: self.offer,
             role: self.role,
+            own_permits: self.own_permits,
             history: self.history.clone(),
             usages: if is_drawn { Vec::new() } else { self.permit_cache.take_report(&self.limit) },
             claims,

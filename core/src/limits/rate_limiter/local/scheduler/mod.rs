@@ -88,6 +88,8 @@ pub(super) struct Scheduler {
     /// `Own` once a handle with numbers of its own has asked for permits.
     role: Role,
     call_limits: CallLimits,
+    /// The fewest permits that the main window of one of the limits in the offer allows.
+    own_permits: u64,
     history: Option<Arc<History>>,
     /// The limit in force, as far as it is known.
     limit: Limit,
@@ -125,6 +127,7 @@ impl Scheduler {
             offer,
             role: Role::Fallback,
             call_limits: CallLimits::default(),
+            own_permits: u64::MAX,
             history: None,
             prefetch: new_prefetch(&limit),
             routing: Routing::default(),
@@ -273,9 +276,7 @@ impl Scheduler {
                 let RequestOutcome { slots, refused, deferred, reservations, decided, .. } = reservation;
                 self.served = (!slots.is_empty()).then_some(decided).or(self.served);
                 // The offer may have become stricter while the request was in flight.
-                let limits = reservations.limit().zip(self.own_limit(&reservations));
-                let is_too_loose =
-                    !slots.is_empty() && limits.is_some_and(|(limit, own)| !limit.is_within(&own));
+                let is_too_loose = !slots.is_empty() && !self.keeps_own_limits(&slots, &reservations);
                 slots.into_iter().for_each(|slot| self.permit_cache.insert(slot));
                 if is_too_loose {
                     self.permit_cache.discard_all();

@@ -9,7 +9,7 @@
 use std::ops::Range;
 
 use super::Scheduler;
-use crate::limits::rate_limiter::shared::{Limit, OFFER_LIFETIME, Offer, Reservations, Role};
+use crate::limits::rate_limiter::shared::{Limit, OFFER_LIFETIME, Offer, Reservations, Role, Slot};
 use crate::util::time::BootInstant;
 
 /// The returns from which handles count as alternating. One late call with a user's old plan causes two.
@@ -83,7 +83,15 @@ impl Scheduler {
         });
         let CallLimits { earlier, left, returns, .. } = &self.call_limits;
         let in_use = left.iter().filter(|_| *returns >= MIN_RETURNS).map(|(limit, _)| *limit);
-        let limit = earlier.iter().map(|(limit, _)| *limit).chain(in_use).fold(last, Limit::stricter);
+        let others = earlier.iter().map(|(limit, _)| *limit).chain(in_use);
+        let limit = others.clone().fold(last, Limit::stricter);
+        let own_permits = others.map(|limit| limit.max_permits()).fold(last.max_permits(), u64::min);
+        // Drop the cached permits if a handle begins to rely on the burst window, which has not counted them in full.
+        let in_force = self.limit.max_permits();
+        if own_permits < in_force && in_force <= self.own_permits && !self.is_updated() {
+            self.permit_cache.discard_all();
+        }
+        self.own_permits = own_permits;
         let before = self.offer().map(|offer| offer.limit);
         if before == Some(limit) {
             return;
@@ -104,6 +112,12 @@ impl Scheduler {
     /// Returns the limit that this client's grants must keep in a node with this state, besides the one in force.
     pub(super) fn own_limit(&self, node: &Reservations) -> Option<Limit> {
         self.offer().map(|offer| offer.limit).filter(|_| !node.is_updated())
+    }
+
+    /// Returns whether `slots`, which were reserved in a node with this state, keep the limits of this client's handles.
+    pub(super) fn keeps_own_limits(&self, slots: &[Slot], node: &Reservations) -> bool {
+        node.limit().zip(self.own_limit(node)).is_none_or(|(limit, own)| limit.is_within(&own))
+            && (!node.relies_on_burst(self.own_permits) || slots.iter().all(|slot| slot.is_counted_in_full))
     }
 
     /// Returns whether an update has set the last known limit.

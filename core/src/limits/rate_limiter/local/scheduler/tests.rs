@@ -388,3 +388,33 @@ fn the_numbers_of_a_refusal_agree_with_it() {
     let refusal = simulation.scheduler.decision(1, false, simulation.now());
     assert!(refusal.remaining == 0 && refusal.retry_after <= refusal.reset_after, "{refusal:?}");
 }
+
+#[test]
+fn a_handle_that_relies_on_the_burst_window_uses_no_slot_that_was_reserved_for_another() {
+    let short = Limit::new(1, Duration::from_millis(500)).unwrap();
+    let spread = Limit::new(5, Duration::from_millis(2500)).unwrap().with_burst(1).unwrap();
+    for is_in_flight in [false, true] {
+        let mut simulation = Simulation::with(spread);
+        let use_handle = |scheduler: &mut Scheduler, limit| {
+            scheduler.note_call(limit, Role::Own, 1, || boot_time(START));
+            scheduler.update_offer(|| boot_time(START));
+        };
+        use_handle(&mut simulation.scheduler, spread);
+        assert_eq!(granted(&mut simulation.call(1, WaitLimit::None)), Some(true));
+
+        let ((sender, _answer), now) = (oneshot::channel(), simulation.now());
+        let Simulation { scheduler, reservations, .. } = &mut simulation;
+        scheduler.enqueue(1, WaitLimit::Endless, Caller::Trying(sender));
+        let request = scheduler.step(now, 1).request.unwrap();
+        let outcome = reservations.apply(&request, now.leader.unwrap(), now.instant, boot_time(START));
+        if is_in_flight {
+            use_handle(scheduler, short);
+        }
+        scheduler.handle_answer(outcome.map(|(outcome, _)| outcome), now.instant, 0.5);
+        use_handle(scheduler, short);
+        assert_eq!(scheduler.permit_cache.permits(), 0, "in flight: {is_in_flight}");
+
+        simulation.run();
+        assert_eq!(simulation.scheduler.permit_cache.permits(), 1, "in flight: {is_in_flight}");
+    }
+}

@@ -477,3 +477,19 @@ fn an_excess_of_any_size_counts_for_one_window() {
         assert_eq!(node.take(hourly(5), 6), 5);
     }
 }
+
+#[test]
+fn long_slots_keep_a_limit_that_is_combined_with_one_of_a_longer_period() {
+    let (short, long) = (limit(1, 500, 1), limit(100, 2500, 100));
+    let gap = |own: Limit| {
+        let mut node = Node::new();
+        node.take(long, 1);
+        let older = Offer { limit: own, made: BootInstant::from_micros(boot().as_micros() - SECOND) };
+        let asked = Request { offer: older, own_permits: own.max_permits(), ..request(&[1, 1], SECOND / 5) };
+        let slots = node.send(&asked).slots;
+        assert_eq!(node.reservations.limit(), Some(short.stricter(long)));
+        slots[1].from - slots[0].until
+    };
+    assert!(gap(short) >= short.length(), "{}", gap(short));
+    assert!(gap(short.stricter(long)) < short.length(), "a burst of the client's own is not counted in full");
+}
