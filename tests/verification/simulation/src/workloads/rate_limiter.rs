@@ -116,9 +116,11 @@ impl RateLimiters {
         let mut deadline = None;
         let mut try_patience = || {
             let patience = Patience::random();
-            if let Patience::Timeout(timeout @ 1..) = patience {
-                deadline = Some(began.time + timeout);
-            }
+            let timeout = match patience {
+                Patience::Timeout(timeout @ 1..) => Some(timeout),
+                _ => trying.own_timeout,
+            };
+            deadline = timeout.map(|timeout| began.time + timeout);
             patience
         };
         let is_allowed = match kind {
