@@ -68,11 +68,12 @@ pub fn is_calm(plan: &Plan, host: Option<Host>, since: Millis) -> bool {
     felt(plan, host, if has_aftermath { 0 } else { since }).is_empty()
 }
 
-/// Returns whether a host has no connection after the pause of a server. Such a server answers handshakes late, so the client takes it
-/// for busy, and may wait for longer than a session timeout.
+/// Returns whether a host has no connection after the pause of a server or a stall of its connections. Handshakes are then answered
+/// late, so the client takes the server for busy, and may wait for longer than a session timeout.
 pub fn is_backing_off(plan: &Plan, host: Host, since: Millis) -> bool {
     let recent = felt(plan, Some(host), since.saturating_sub(plan.recovery()));
-    network::connections_of(host).1 == 0 && recent.iter().any(|it| it.kind == Kind::PauseServer)
+    network::connections_of(host).1 == 0
+        && recent.iter().any(|it| matches!(it.kind, Kind::PauseServer | Kind::StallConnections))
 }
 
 /// Returns whether the faults since a time were long enough to outlast a lease, of which 3/8 of the session timeout always remain.
