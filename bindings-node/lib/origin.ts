@@ -10,10 +10,28 @@ import { enclosingFunctions } from './function_scope.js'
 const FRAMES = 3
 const THREAD = isMainThread ? 'main thread' : `worker ${threadId}`
 const FRAME = /^\s*at (?:async )?(?:(.+?) \()?(.+):(\d+):\d+\)?$/
-const MAX_CACHED = 4096
+const MAX_CACHED = 16_384
 
-/** The site of each stack, because parsing takes longer than the lookup. */
-const sites = new Map<string, string>()
+type Callee = (...given: never[]) => unknown
+
+/** A node in the tree of the stacks seen so far. Printing a stack takes much longer than finding it by its scripts and positions. */
+class Stack {
+  site: string | undefined
+  readonly #next = new Map<string | number | null, Stack>()
+
+  after(key: string | number | null): Stack {
+    let next = this.#next.get(key)
+    if (!next) {
+      next = new Stack()
+      this.#next.set(key, next)
+      cached++
+    }
+    return next
+  }
+}
+
+let root = new Stack()
+let cached = 0
 
 /**
  * Returns the nearest frames of the program, such as `shop/pay.js:12 in transfer < shop/api.js:80 in post`. `callee` is a running
@@ -21,27 +39,12 @@ const sites = new Map<string, string>()
  *
  * @internal
  */
-export function callSite(callee: (...given: never[]) => unknown): string {
-  const [caller, limit] = [{} as { stack?: unknown }, Error.stackTraceLimit]
-  let stack: unknown
-  // With frozen intrinsics, an assignment would throw.
-  Reflect.set(Error, 'stackTraceLimit', FRAMES + 1)
-  try {
-    Error.captureStackTrace(caller, callee)
-    stack = caller.stack
-  } catch {
-    // The program's `Error.prepareStackTrace` has failed, which must not fail the call.
-  } finally {
-    Reflect.set(Error, 'stackTraceLimit', limit)
-  }
-  if (typeof stack !== 'string') return ''
-  let site = sites.get(stack)
-  if (site === undefined) {
-    if (sites.size >= MAX_CACHED) sites.clear()
-    site = stack.split('\n').flatMap(describe).slice(0, FRAMES).join(' < ')
-    sites.set(stack, site)
-  }
-  return site
+export function callSite(callee: Callee): string {
+  const stack = capture(callee, lookUp)
+  // The lookup needs V8, and an `Error` that is not frozen.
+  if (!(stack instanceof Stack)) return readSite(callee)
+  stack.site ??= readSite(callee)
+  return stack.site
 }
 
 /**
@@ -51,6 +54,36 @@ export function callSite(callee: (...given: never[]) => unknown): string {
  */
 export function announce(site: string): void {
   native.setOrigin(site, THREAD, enclosingFunctions())
+}
+
+/** Returns what `format` makes of the frames below `callee`, or `undefined` if it fails. */
+function capture(callee: Callee, format: typeof Error.prepareStackTrace): unknown {
+  const caller: { stack?: unknown } = {}
+  const { stackTraceLimit, prepareStackTrace } = Error
+  // With frozen intrinsics, an assignment would throw.
+  Reflect.set(Error, 'stackTraceLimit', FRAMES + 1)
+  Reflect.set(Error, 'prepareStackTrace', format)
+  try {
+    Error.captureStackTrace(caller, callee)
+    return caller.stack
+  } catch {
+    // A formatter that fails must not fail the call.
+    return undefined
+  } finally {
+    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
+    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace)
+  }
+}
+
+function lookUp(_: Error, frames: NodeJS.CallSite[]): Stack {
+  if (cached >= MAX_CACHED) [root, cached] = [new Stack(), 0]
+  return frames.reduce((stack, frame) => stack.after(frame.getScriptNameOrSourceURL()).after(frame.getPosition()), root)
+}
+
+/** Reads the site from the text of the program's own formatter, which applies its source maps. */
+function readSite(callee: Callee): string {
+  const text = capture(callee, Error.prepareStackTrace)
+  return typeof text === 'string' ? text.split('\n').flatMap(describe).slice(0, FRAMES).join(' < ') : ''
 }
 
 function describe(line: string): string[] {

@@ -21,6 +21,42 @@ scenario('a guard that is collected unreleased warns once for its line, and keep
   assert.match(errors, /acquired at .*:\d+ in forget/)
 })
 
+scenario("each line is printed once, by the program's formatter, which stays in place", async ({ hosts }) => {
+  const program = `
+    let printed = 0
+    const format = (_, frames) => {
+      printed++
+      return frames.map((frame) => '    at mapped (/source/shop.ts:' + frame.getLineNumber() + ':1)').join('\\n')
+    }
+    Error.prepareStackTrace = format
+    for (let round = 0; round < 5; round++) {
+      await (await mutex.acquire()).release()
+      await (await mutex.acquire()).release()
+    }
+    console.log(printed, Error.prepareStackTrace === format)
+    await (async () => void (await mutex.acquire()))()
+    const collector = setInterval(gc, 10)
+    await new Promise((resolve) => process.once('warning', resolve))
+    clearInterval(collector)
+    await client.close()`
+  const { output, errors } = await run(hosts, program, '--expose-gc').ended
+  assert.equal(output, '2 true\n', errors)
+  assert.match(errors, /acquired at source\/shop\.ts:\d+ in mapped/)
+})
+
+scenario('a dropped guard names its acquire although Error is frozen', async ({ hosts }) => {
+  const program = `
+    Object.freeze(Error)
+    async function forget() { await mutex.acquire() }
+    await forget()
+    const collector = setInterval(gc, 10)
+    await new Promise((resolve) => process.once('warning', resolve))
+    clearInterval(collector)
+    await client.close()`
+  const { errors } = await run(hosts, program, '--expose-gc').ended
+  assert.match(errors, /acquired at .*:\d+ in forget/)
+})
+
 scenario('an acquire works although the program cannot format a stack', async ({ hosts }) => {
   const program = `
     Error.prepareStackTrace = () => { throw new Error('no stack') }
