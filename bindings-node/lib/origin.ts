@@ -9,7 +9,8 @@ import { enclosingFunctions } from './function_scope.js'
 /** The frames that a site shows. The nearest alone is often a wrapper that all of a program's locks share. */
 const FRAMES = 3
 const THREAD = isMainThread ? 'main thread' : `worker ${threadId}`
-const FRAME = /^\s*at (?:async )?(?:(.+?) \()?(.+):(\d+):\d+\)?$/
+/** Leaves the class out of a method's name, because subclasses share its line, and so its cached site. */
+const FRAME = /^\s*at (?:async )?(?:(?:[\w$]+\.)?(.+?) \()?(.+):(\d+):\d+\)?$/
 const MAX_CACHED = 16_384
 
 type Callee = (...given: never[]) => unknown
@@ -40,9 +41,8 @@ let cached = 0
  * @internal
  */
 export function callSite(callee: Callee): string {
-  const stack = capture(callee, lookUp)
-  // The lookup needs V8, and an `Error` that is not frozen.
-  if (!(stack instanceof Stack)) return readSite(callee)
+  const stack = findStack(callee)
+  if (!stack) return readSite(callee)
   stack.site ??= readSite(callee)
   return stack.site
 }
@@ -56,13 +56,11 @@ export function announce(site: string): void {
   native.setOrigin(site, THREAD, enclosingFunctions())
 }
 
-/** Returns what `format` makes of the frames below `callee`, or `undefined` if it fails. */
-function capture(callee: Callee, format: typeof Error.prepareStackTrace): unknown {
-  const caller: { stack?: unknown } = {}
-  const { stackTraceLimit, prepareStackTrace } = Error
+/** Returns what the current formatter makes of the frames below `callee`, or `undefined` if it fails. */
+function capture(callee: Callee): unknown {
+  const [caller, limit] = [{} as { stack?: unknown }, Error.stackTraceLimit]
   // With frozen intrinsics, an assignment would throw.
   Reflect.set(Error, 'stackTraceLimit', FRAMES + 1)
-  Reflect.set(Error, 'prepareStackTrace', format)
   try {
     Error.captureStackTrace(caller, callee)
     return caller.stack
@@ -70,19 +68,38 @@ function capture(callee: Callee, format: typeof Error.prepareStackTrace): unknow
     // A formatter that fails must not fail the call.
     return undefined
   } finally {
-    Reflect.set(Error, 'stackTraceLimit', stackTraceLimit)
-    Reflect.set(Error, 'prepareStackTrace', prepareStackTrace)
+    Reflect.set(Error, 'stackTraceLimit', limit)
+  }
+}
+
+/** Returns the node of the current stack, if the runtime lets us see its frames. */
+function findStack(callee: Callee): Stack | undefined {
+  const formatter = Object.getOwnPropertyDescriptor(Error, 'prepareStackTrace')
+  // Leave an accessor alone, because assigning its old value may not restore the program's formatter.
+  if (!formatter?.writable) return undefined
+  Error.prepareStackTrace = lookUp
+  try {
+    const stack = capture(callee)
+    return stack instanceof Stack ? stack : undefined
+  } finally {
+    Error.prepareStackTrace = formatter.value
   }
 }
 
 function lookUp(_: Error, frames: NodeJS.CallSite[]): Stack {
   if (cached >= MAX_CACHED) [root, cached] = [new Stack(), 0]
-  return frames.reduce((stack, frame) => stack.after(frame.getScriptNameOrSourceURL()).after(frame.getPosition()), root)
+  let stack = root
+  for (const frame of frames) {
+    // The position of a frame of `Promise.all` is an index, and the site leaves such frames out.
+    if (frame.getPromiseIndex() === null)
+      stack = stack.after(frame.getScriptNameOrSourceURL()).after(frame.getPosition())
+  }
+  return stack
 }
 
 /** Reads the site from the text of the program's own formatter, which applies its source maps. */
 function readSite(callee: Callee): string {
-  const text = capture(callee, Error.prepareStackTrace)
+  const text = capture(callee)
   return typeof text === 'string' ? text.split('\n').flatMap(describe).slice(0, FRAMES).join(' < ') : ''
 }
 

@@ -29,10 +29,12 @@ scenario("each line is printed once, by the program's formatter, which stays in 
       return frames.map((frame) => '    at mapped (/source/shop.ts:' + frame.getLineNumber() + ':1)').join('\\n')
     }
     Error.prepareStackTrace = format
-    for (let round = 0; round < 5; round++) {
+    async function work() {
+      await null
       await (await mutex.acquire()).release()
       await (await mutex.acquire()).release()
     }
+    await Promise.all([work(), work(), work()])
     console.log(printed, Error.prepareStackTrace === format)
     await (async () => void (await mutex.acquire()))()
     const collector = setInterval(gc, 10)
@@ -44,16 +46,18 @@ scenario("each line is printed once, by the program's formatter, which stays in 
   assert.match(errors, /acquired at source\/shop\.ts:\d+ in mapped/)
 })
 
-scenario('a dropped guard names its acquire although Error is frozen', async ({ hosts }) => {
+scenario('a dropped guard names its method, and a formatter behind an accessor is left alone', async ({ hosts }) => {
   const program = `
-    Object.freeze(Error)
-    async function forget() { await mutex.acquire() }
-    await forget()
+    const format = Error.prepareStackTrace
+    Object.defineProperty(Error, 'prepareStackTrace', { get: () => format, set: () => console.log('assigned') })
+    class Job { async forget() { await mutex.acquire() } }
+    await new Job().forget()
     const collector = setInterval(gc, 10)
     await new Promise((resolve) => process.once('warning', resolve))
     clearInterval(collector)
     await client.close()`
-  const { errors } = await run(hosts, program, '--expose-gc').ended
+  const { output, errors } = await run(hosts, program, '--expose-gc').ended
+  assert.equal(output, '', errors)
   assert.match(errors, /acquired at .*:\d+ in forget/)
 })
 
