@@ -169,6 +169,17 @@ def test_a_cycle_names_the_timeout_that_may_end_it(sandbox, start):
     assert eventually(lambda: "one of these calls times out in" in call(sandbox, "why", "/lock").out)
 
 
+def test_a_cycle_names_no_timeout_of_another_wait(sandbox, client, start):
+    with client.mutex("/other"):
+        start(
+            "async def work(c):\n async with c.mutex('/lock'):\n"
+            "  ready(); await asyncio.gather(c.mutex('/lock').acquire(), c.mutex('/other').acquire(3600))\n"
+            "asyncio.run(in_loop(work))"
+        )
+        report(sandbox, until=lambda found: found["cycle"] and len(found["locks"]) == 2)
+        assert eventually(lambda: call(sandbox, "why", "/lock").out.endswith("is not awaited\n"))
+
+
 HEALTHY = {
     "another thread": "threading.Thread(target=lambda: (time.sleep(0.1), mutex.acquire())).start()\nwith mutex: hang()",
     "another task": "async def work(c):\n async def hold():\n"

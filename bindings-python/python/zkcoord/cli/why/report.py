@@ -61,7 +61,7 @@ class Report:
     def _first_timeout(self, paths: list[str]) -> str:
         answers = [holder.answer for path in paths for holder in self.locks[path].holders]
         waits = [wait for answer in answers if answer for hold in answer.holds for wait in hold.waits]
-        left = [wait.time_left for wait in waits if wait.time_left is not None]
+        left = [wait.time_left for wait in waits if wait.path in paths and wait.time_left is not None]
         return f"; one of these calls times out in {seconds(min(left))}, which may end it" if left else ""
 
     def _shown(self, path: str) -> str:
