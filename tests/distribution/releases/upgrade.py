@@ -57,7 +57,12 @@ def deploy(path: str, old: tuple[int, int], new: tuple[int, int]) -> None:
                     if limiter.try_acquire(timeout=30):
                         grants.append((began, time.monotonic()))
                 time.sleep(0.04)
-        decision = limiters[0].check(timeout=30)
+        # The release's last offer may still apply.
+        for _ in range(STAGE):
+            decision = limiters[0].check(timeout=30)
+            if (decision.limit, decision.per) == new:
+                break
+            time.sleep(1)
     assert (decision.limit, decision.per) == new, f"{path}: {decision}"
     most = max(
         sum(first <= began and ended < first + new[1] for began, ended in grants) for first, _ in grants
@@ -94,8 +99,9 @@ with zkcoord.connect(HOSTS) as client:
         their_tokens = "client.rate_limiter('/tokens', permits=1000, per=3600)"
         tokens.reserve(100).settle(700, timeout=30)
         assert released(f"{their_tokens}.check(timeout=30).remaining") == "299", "an excess does not count"
+        released(f"(reservation := {their_tokens}.reserve(10))")
         tokens.pause(7200)
-        assert released(f"{their_tokens}.refund()") == "None"
+        assert released("reservation.settle(20, timeout=30)") == "None"
         assert float(released(f"{their_tokens}.check(timeout=30).retry_after")) > 7000, "a pause is ignored"
         with client.mutex("/lock"):
             assert released("client.mutex('/lock').try_acquire(timeout=30)") == "None"
