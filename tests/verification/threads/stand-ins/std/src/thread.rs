@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::clock::{self, Timer};
 use crate::schedule::switch;
 
-pub use std::thread::Result;
+pub use std::thread::{Result, current};
 
 /// Blocks a thread until it is woken. A wake that comes first is kept.
 #[derive(Debug, Default)]
