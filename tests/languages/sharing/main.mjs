@@ -49,7 +49,7 @@ for (const [name, way] of Object.entries(WAYS)) {
   for (const [kind, make] of Object.entries(LOCKS)) {
     const lock = make(`/node/${name}/${kind}`)
     // The lock's own `run` where that can be nested.
-    const outer = ['write', 'reentrant'].includes(kind) ? lock : client.reentrantMutex('/node/tenant')
+    const outer = kind === 'reentrant' ? lock : client.reentrantMutex('/node/tenant')
     let [balance, deposits] = [0, 0]
     const deposit = async () => {
       balance = await sleep(200, balance + 1)

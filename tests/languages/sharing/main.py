@@ -69,7 +69,11 @@ async def thread_pool(lock, _, account):
     async def request():
         guard = await asyncio.wrap_future(pool.submit(lock.acquire, timeout=TIMEOUT))
         await account.deposit_async()
-        guard.release()
+        try:
+            guard.release()
+        except zkcoord.InvalidArgument:
+            # A reentrant mutex reports here that two requests have shared it.
+            assert isinstance(lock, zkcoord.ReentrantMutex)
 
     with ThreadPoolExecutor(1) as pool:
         await requests(request)

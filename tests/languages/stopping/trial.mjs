@@ -141,10 +141,6 @@ export class Trial {
   }
 
   async #judgeRunningCode() {
-    if (this.what === 'with' && this.isFromInside) {
-      if (this.when !== 'outage') await this.#hear('rival', "rule 1: a close releases its caller's block at once")
-      return
-    }
     if (this.#isTold) await this.#hear('told', 'rule 2: the code is told at once')
     if (this.who === 'max_hold') return
     await sleep(SETTLE_MS)
@@ -167,7 +163,9 @@ export class Trial {
   get #expectedEnd() {
     if (this.who === 'cancel') return /raises CANCELLED/
     if (this.isLoop) return this.calls === 'close' && !this.isJob ? /raises CLOSED/ : /returns/
-    if (!this.isRunning) return /raises CLOSED/
+    if (!this.isRunning) return this.isJob && this.when === 'waiting' ? /returns/ : /raises CLOSED/
+    // Node's function only listens to the signal, which does not show that it has seen the loss.
+    if (this.what === 'mutex' && this.who === 'max_hold') return /raises LOCK_LOST/
     return this.#isTold && ['once', 'locked'].includes(this.what) ? /raises LOCK_LOST/ : /returns/
   }
 
