@@ -82,6 +82,8 @@ unix(scenario)('NestJS pays under a lock, and one of two replicas writes the rep
 const [cron] = app.get((await import('@nestjs/schedule')).SchedulerRegistry).getCronJobs().values()
 cron.waitForCompletion = true
 await cron.fireOnTick()
+// Old versions of cron do not wait for the tick.
+while (!(await (await client()).once('/jobs/report').status()).lastSuccess) await new Promise((go) => setTimeout(go, 20))
 console.log('next', cron.nextDate().toMillis())
 `
   const file = write('recipe-nestjs.mjs', OWN_CODE + compiled.replace('await app.listen', `${fire}$&`))
