@@ -118,7 +118,8 @@ impl RateLimiters {
             let patience = Patience::random();
             let timeout = match patience {
                 Patience::Timeout(timeout @ 1..) => Some(timeout),
-                _ => trying.own_timeout,
+                // Only a crowd can keep a call waiting until its default timeout.
+                _ => trying.own_timeout.filter(|_| crowds::is_crowd(&caller.plan)),
             };
             deadline = timeout.map(|timeout| began.time + timeout);
             patience
