@@ -6,7 +6,7 @@ use super::nodes::{Nodes, none_if_missing};
 use super::record::Record;
 use crate::error::Result;
 use crate::locks::queue::node_name::ContenderName;
-use crate::session::{BatchedLink, Watch};
+use crate::session::{BatchedLink, Fault, Refusal, Watch};
 
 /// How many nodes of waiters are read in one request.
 const BATCH_SIZE: usize = 8;
@@ -45,10 +45,13 @@ impl Nodes {
             // Read only up to the first later waiter, because a whole fleet may be counting at once.
             for batch in waiters.chunks(BATCH_SIZE) {
                 for entry in link.get_all(&batch.iter().map(String::as_str).collect::<Vec<_>>()).await? {
-                    if entry.is_ok_and(|entry| entry.ctime >= time) {
-                        return Ok(Waiters { earlier, later: waiters.len() - earlier });
+                    match entry {
+                        Ok(entry) if entry.ctime >= time => {
+                            return Ok(Waiters { earlier, later: waiters.len() - earlier });
+                        }
+                        Ok(_) | Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => earlier += 1,
+                        Err(fault) => return Err(fault),
                     }
-                    earlier += 1;
                 }
             }
             Ok(Waiters { earlier, later: 0 })
