@@ -5,6 +5,7 @@ use std::time::{Duration, Instant, SystemTime};
 use crate::once::{ask, connect, run};
 use crate::support::{DEADLINE, Sandbox, TIMEOUT, is_waiting, started};
 use zkcoord::{Client, Error, ErrorCode, Once, OnceRun, Op, Skip, SkipReason, State};
+use zkcoord_testkit::wire::code;
 use zkcoord_testkit::{Frame, Op as Request, eventually};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -50,6 +51,23 @@ fn eight_calls_stand_by_for_a_recurring_job_or_one_for_each_attempt() {
         running.succeed().timeout(TIMEOUT).wait().unwrap();
         assert!(calls.iter_mut().all(|call| why(call) == SkipReason::Done));
     }
+}
+
+#[test]
+fn a_call_that_loses_its_connection_while_it_counts_the_standbys_gets_no_extra_place() {
+    let sandbox = Sandbox::new();
+    let job = sandbox.client().once("/job").every(HOUR);
+    let _running = run(&job);
+    let _standbys = fill_places(&job, 8, 8);
+    sandbox.await_children("/job/lock", 9);
+    let proxy = sandbox.proxy();
+    proxy.hide_operation(code::MULTI_READ);
+    let late = sandbox.client_through(&proxy).once("/job").every(HOUR);
+    // A client sends its first multi-read only after a dozen single reads.
+    for _ in 0..2 {
+        assert_eq!(why(&mut late.begin()), SkipReason::Running);
+    }
+    assert!(proxy.frames().iter().any(|frame| frame.code == code::MULTI_READ));
 }
 
 #[test]
