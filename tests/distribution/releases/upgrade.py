@@ -57,12 +57,14 @@ def deploy(path: str, old: tuple[int, int], new: tuple[int, int]) -> None:
                     if limiter.try_acquire(timeout=30):
                         grants.append((began, time.monotonic()))
                 time.sleep(0.04)
-        # The release's last offer may still apply.
-        for _ in range(STAGE):
-            decision = limiters[0].check(timeout=30)
+        # A looser limit waits until the release's last offer has lapsed. A stricter one applies at once.
+        is_looser = new[0] / new[1] > old[0] / old[1]
+        decision = limiters[0].check(timeout=30)
+        for _ in range(STAGE if is_looser else 0):
             if (decision.limit, decision.per) == new:
                 break
             time.sleep(1)
+            decision = limiters[0].check(timeout=30)
     assert (decision.limit, decision.per) == new, f"{path}: {decision}"
     most = max(
         sum(first <= began and ended < first + new[1] for began, ended in grants) for first, _ in grants
