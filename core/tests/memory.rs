@@ -20,8 +20,8 @@ use zkcoord_testkit::{eventually, shared};
 const WAITERS: usize = 1000;
 const LOCKS: usize = 1000;
 
-/// The bytes that a waiter and a held lock may take: at least a quarter more than they do. About 0.6 KiB of a held lock is
-/// zookeeper-client's, for a watch.
+/// The bytes that a waiter and a held lock may take. About 0.6 KiB of a held lock is zookeeper-client's, for a watch, and
+/// 0.3 KiB of each is the record for `zkcoord why`.
 const MAX_PER_WAITER: isize = 2800;
 const MAX_PER_LOCK: isize = 3000;
 

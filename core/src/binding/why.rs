@@ -17,7 +17,7 @@ impl Origin {
             runner: None,
             thread: None,
             blocks_thread: false,
-            scopes,
+            scopes: scopes.into(),
         }
     }
 

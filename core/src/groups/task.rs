@@ -58,10 +58,10 @@ impl OwnNode {
             stored: data.clone(),
             data,
         }));
-        spawn(restarted(Box::new(move || {
+        spawn(restarted(move || {
             let task = task.clone();
-            Box::pin(async move { task.lock().await.run().await })
-        })));
+            async move { task.lock().await.run().await }
+        }));
         node
     }
 

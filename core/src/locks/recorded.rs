@@ -2,32 +2,20 @@
 
 use std::any::Any;
 use std::panic::Location;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
 use super::guard::Guard;
 use super::why::{Call, Origin, Site, Wanted};
-use crate::context::{Context, SharedContext};
-use crate::op::{Deadline, Op, Tracker};
+use crate::context::SharedContext;
+use crate::op::{Op, Record, Tracker};
 
-struct Recording {
-    location: &'static Location<'static>,
-    unstarted: Option<(Wanted, Weak<Context>)>,
-    call: Option<Arc<Call>>,
-}
-
-impl Tracker for Recording {
-    fn start(&mut self, deadline: Deadline, is_blocking: bool) {
-        let origin = Origin::take(Site::Rust(self.location), is_blocking);
-        self.call =
-            self.unstarted.take().map(|(wanted, context)| Call::start(origin, wanted, context, deadline));
-    }
-
-    fn succeed(self: Box<Self>, guard: &dyn Any) {
+impl Record for Call {
+    fn succeed(self: Arc<Self>, guard: &dyn Any) {
         // In a child of fork(), a guard has no holds.
         let holds = guard.downcast_ref().map_or(&[][..], Guard::holds);
-        if let Some(call) = self.call.filter(|_| !holds.is_empty()) {
-            call.note_granted();
-            holds.iter().for_each(|hold| hold.set_call(call.clone()));
+        if !holds.is_empty() {
+            self.note_granted();
+            holds.iter().for_each(|hold| hold.set_call(self.clone()));
         }
     }
 }
@@ -41,7 +29,11 @@ impl<T> Op<T> {
         wanted: Option<Wanted>,
         guard_of: fn(&T) -> Option<&dyn Any>,
     ) -> Op<T> {
-        let unstarted = wanted.zip(context.get().ok().map(Arc::downgrade));
-        self.tracked(Box::new(Recording { location: Location::caller(), unstarted, call: None }), guard_of)
+        let (location, context) = (Location::caller(), context.get().ok().map(Arc::downgrade));
+        let start = move |deadline, is_blocking| {
+            let origin = Origin::take(Site::Rust(location), is_blocking);
+            Some(Call::start(origin, wanted?, context?, deadline) as Arc<dyn Record>)
+        };
+        self.tracked(Tracker::Ready(Box::new(start)), guard_of)
     }
 }

@@ -7,6 +7,8 @@
 use std::cell::RefCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use crate::util::few::Few;
+
 thread_local! {
     /// The scope ids of the user functions that this thread is currently executing, outermost first.
     static ENTERED: RefCell<Vec<u64>> = const { RefCell::new(Vec::new()) };
@@ -45,9 +47,9 @@ pub fn unique_owner() -> u64 {
 }
 
 /// Returns the scope ids of the user functions that enclose this call, followed by the current thread's own id.
-pub(crate) fn current_scopes() -> Vec<u64> {
+pub(crate) fn current_scopes() -> Few<u64> {
     // Use `try_with`, because an exit handler may run after the thread-local storage is destroyed.
-    let mut scopes = ENTERED.try_with(|scopes| scopes.borrow().clone()).unwrap_or_default();
+    let mut scopes = ENTERED.try_with(|scopes| Few::from(&scopes.borrow()[..])).unwrap_or_default();
     scopes.push(thread_owner());
     scopes
 }

@@ -1,8 +1,10 @@
 //! Cancelling an operation whose outcome goes to a callback.
 
+use std::future::ready;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use futures_util::FutureExt;
 use tokio::sync::Notify;
 
 use crate::error::Result;
@@ -33,12 +35,10 @@ pub(super) struct CancelState {
 }
 
 impl CancelState {
-    pub(super) async fn cancelled(&self) {
+    pub(super) fn cancelled(&self) -> impl Future<Output = ()> {
         // Register before checking the flag, so that a cancel in between is not missed.
         let woken = self.tasks.notified();
-        if !self.is_cancelled.load(Ordering::Acquire) {
-            woken.await;
-        }
+        if self.is_cancelled.load(Ordering::Acquire) { ready(()).left_future() } else { woken.right_future() }
     }
 }
 

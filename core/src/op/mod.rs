@@ -33,7 +33,7 @@ use outcome::ObserverFn;
 pub use outcome::Outcome;
 use report::report;
 use tracker::Tracked;
-pub(crate) use tracker::Tracker;
+pub(crate) use tracker::{Record, Tracker};
 
 /// A pending operation. Await it on any executor, [`wait`](Op::wait) for it on a thread, or
 /// [pass a callback](Op::on_done).
@@ -237,9 +237,7 @@ impl<T: Send + 'static> Op<T> {
                     observer.started = Some(Instant::now());
                 }
                 match start_deadline(self.runtime.as_ref(), self.timeout)
-                    .inspect(|deadline| {
-                        self.tracked.iter_mut().for_each(|(it, _)| it.start(*deadline, is_blocking));
-                    })
+                    .inspect(|deadline| self.start_tracker(*deadline, is_blocking))
                     .and_then(|deadline| start(deadline, None))
                 {
                     Ok(work) => Stage::Running(ProcessBound::new(self.spawn_if_needed(work, site))),
@@ -291,10 +289,10 @@ impl<T: Send + 'static> Op<T> {
         {
             runtime.note_outage_error(error);
         }
-        if let Some((tracker, value_of)) = self.tracked.take()
+        if let Some((Tracker::Running(record), value_of)) = self.tracked.take()
             && let Some(value) = outcome.as_ref().ok().and_then(value_of)
         {
-            tracker.succeed(value);
+            record.succeed(value);
         }
         if let Some((instruments, count)) = self.count.take() {
             count(&instruments, &outcome);

@@ -2,9 +2,9 @@
 
 use std::future::poll_fn;
 use std::panic::AssertUnwindSafe;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
-use std::task::{Context, Wake, Waker};
+use std::task::{Context, Poll, Wake, Waker};
 
 use futures_util::FutureExt;
 use futures_util::future::{MaybeDone, maybe_done};
@@ -52,18 +52,16 @@ fn outcome_of<T: Send + 'static>(
     cancel: Arc<ProcessBound<CancelState>>,
 ) -> impl Future<Output = Outcome<T>> {
     async move {
-        let working = async {
-            match cancel.get() {
-                Ok(cancel) => tokio::select! {
-                    biased;
-                    () = cancel.cancelled() => {
-                        Outcome::failed(Error::new(ErrorCode::Cancelled, "cancelled by the caller"))
-                    }
-                    outcome = poll_fn(|cx| op.poll_outcome(cx)) => outcome,
-                },
-                Err(forked) => Outcome::failed(forked),
+        let mut cancelled = pin!(match cancel.get() {
+            Ok(cancel) => cancel.cancelled(),
+            Err(forked) => return Outcome::failed(forked),
+        });
+        let working = poll_fn(|cx| match cancelled.as_mut().poll(cx) {
+            Poll::Ready(()) => {
+                Poll::Ready(Outcome::failed(Error::new(ErrorCode::Cancelled, "cancelled by the caller")))
             }
-        };
+            Poll::Pending => op.poll_outcome(cx),
+        });
         let outcome = AssertUnwindSafe(working).catch_unwind().await;
         drop(op);
         outcome.unwrap_or_else(|_| Outcome::failed(lost_task_error()))

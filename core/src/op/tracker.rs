@@ -1,32 +1,41 @@
 //! Lets an upper layer follow an operation from its start, on the caller's thread, to its result.
 
 use std::any::Any;
+use std::sync::Arc;
 
 use super::{Deadline, Op};
 
-/// Follows one operation. It is dropped if the operation fails or is dropped.
-pub(crate) trait Tracker: Send {
-    /// `is_blocking` tells whether the calling thread waits for the operation.
-    fn start(&mut self, deadline: Deadline, is_blocking: bool);
+/// The record of a running operation. It is dropped if the operation fails or is dropped.
+pub(crate) trait Record: Send + Sync {
+    fn succeed(self: Arc<Self>, value: &dyn Any);
+}
 
-    fn succeed(self: Box<Self>, value: &dyn Any);
+/// Makes the record when the operation starts. The second argument tells whether the calling thread waits for the operation.
+type Start = Box<dyn FnOnce(Deadline, bool) -> Option<Arc<dyn Record>> + Send>;
+
+/// Follows one operation.
+pub(crate) enum Tracker {
+    Ready(Start),
+    Running(Arc<dyn Record>),
 }
 
 /// A tracker, and the function that finds its value in a result.
-pub(super) type Tracked<T> = (Box<dyn Tracker>, fn(&T) -> Option<&dyn Any>);
+pub(super) type Tracked<T> = (Tracker, fn(&T) -> Option<&dyn Any>);
 
 impl<T> Op<T> {
-    pub(crate) fn tracked(
-        mut self,
-        tracker: Box<dyn Tracker>,
-        value_of: fn(&T) -> Option<&dyn Any>,
-    ) -> Op<T> {
+    pub(crate) fn tracked(mut self, tracker: Tracker, value_of: fn(&T) -> Option<&dyn Any>) -> Op<T> {
         self.tracked = Some((tracker, value_of));
         self
     }
 
     /// Removes the tracker, for an operation that wraps this one.
-    pub(crate) fn take_tracker(&mut self) -> Option<Box<dyn Tracker>> {
+    pub(crate) fn take_tracker(&mut self) -> Option<Tracker> {
         self.tracked.take().map(|(tracker, _)| tracker)
+    }
+
+    pub(super) fn start_tracker(&mut self, deadline: Deadline, is_blocking: bool) {
+        if let Some((Tracker::Ready(start), value_of)) = self.tracked.take() {
+            self.tracked = start(deadline, is_blocking).map(|record| (Tracker::Running(record), value_of));
+        }
     }
 }

@@ -1,7 +1,6 @@
 //! Handles panics in background tasks that other code depends on.
 //!
-//! The tasks are boxed to save memory: an `async fn` stores its arguments twice, and each of thousands of held nodes has such a
-//! task.
+//! These futures are kept small, because each of thousands of held nodes has such a task.
 
 use std::future::Future;
 use std::panic::AssertUnwindSafe;
@@ -24,22 +23,28 @@ pub(crate) async fn guarded(task: Task, on_panic: Box<dyn FnOnce() + Send>) {
 }
 
 /// Runs the task that `make` returns, and replaces it with a new one whenever it panics.
-pub(crate) async fn restarted(mut make: Box<dyn FnMut() -> Task + Send>) {
-    while run_catching_panic(make()).await {
-        // Box the timer, so that it takes no space in this future while the task runs.
-        Box::pin(tokio::time::sleep(RESTART_PAUSE)).await;
+#[expect(clippy::manual_async_fn, reason = "an async fn would reserve space for its argument twice")]
+pub(crate) fn restarted<F>(mut make: impl FnMut() -> F + Send) -> impl Future<Output = ()> + Send
+where
+    F: Future<Output = ()> + Send + 'static,
+{
+    async move {
+        while run_catching_panic(make()).await {
+            // Box the timer, so that it takes no space in this future while the task runs.
+            Box::pin(tokio::time::sleep(RESTART_PAUSE)).await;
+        }
     }
 }
 
 /// Runs a task, and returns whether it panicked.
-async fn run_catching_panic(task: Task) -> bool {
+fn run_catching_panic(task: impl Future<Output = ()> + Send + 'static) -> impl Future<Output = bool> {
     #[cfg(test)]
-    let task = panicking_on_demand(task);
-    let panicked = AssertUnwindSafe(task).catch_unwind().await.is_err();
-    if panicked {
-        tracing::error!("a background task of zkcoord panicked; please report it");
-    }
-    panicked
+    let task = panicking_on_demand(Box::pin(task));
+    AssertUnwindSafe(task).catch_unwind().map(|outcome| {
+        outcome
+            .inspect_err(|_| tracing::error!("a background task of zkcoord panicked; please report it"))
+            .is_err()
+    })
 }
 
 #[cfg(test)]
@@ -99,11 +104,11 @@ mod tests {
     async fn a_task_is_started_until_it_ends_without_a_panic() {
         let starts = Arc::new(AtomicUsize::new(0));
         let counted = starts.clone();
-        let make = move || -> Task {
+        let make = move || {
             let number = counted.fetch_add(1, Ordering::Relaxed);
-            Box::pin(async move { assert!(number >= 2, "start {number}") })
+            async move { assert!(number >= 2, "start {number}") }
         };
-        tokio::spawn(restarted(Box::new(make))).await.unwrap();
+        tokio::spawn(restarted(make)).await.unwrap();
         assert_eq!(starts.load(Ordering::Relaxed), 3);
     }
 }

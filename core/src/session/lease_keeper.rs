@@ -192,7 +192,7 @@ impl LeaseKeeper {
             Runtime::for_losses().inspect_err(|error| tracing::warn!(%error, "losses may be reported late"));
         if let Ok(runtime) = runtime.or_else(|_| Runtime::get()) {
             let session = session.clone();
-            runtime.spawn(restarted(Box::new(move || Box::pin(report_losses(session.clone())))));
+            runtime.spawn(restarted(move || report_losses(session.clone())));
         }
     }
 
@@ -342,7 +342,7 @@ pub(super) async fn renew_lease(session: Arc<Session>) {
             }
         }
         for tracked in lease_keeper.begin_watches() {
-            spawn(restarted(Box::new(move || Box::pin(watch_held_node(tracked.clone(), None)))));
+            spawn(restarted(move || watch_held_node(tracked.clone(), None)));
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::error::{Error, ErrorCode, Result};
 use crate::metrics::Instruments;
 use crate::op::Answer;
 use crate::path::ZnodePath;
-use crate::runtime::{Task, restarted};
+use crate::runtime::restarted;
 use crate::util::time::{Instant, sleep_until};
 
 /// The time after which a failed write is tried again.
@@ -143,13 +143,13 @@ impl Adder {
             (pending.running, pending.due) = (true, due);
             let (adder, running, instruments) = (self.clone(), context.clone(), instruments.clone());
             let mut is_restart = false;
-            let run = move || -> Task {
+            let run = move || {
                 if std::mem::replace(&mut is_restart, true) {
                     adder.note_panic();
                 }
-                Box::pin(adder.clone().run(running.clone(), instruments.clone()))
+                adder.clone().run(running.clone(), instruments.clone())
             };
-            let _detached = context.spawn(restarted(Box::new(run)));
+            let _detached = context.spawn(restarted(run));
         }
         Ok(())
     }

@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use super::idle_keys::IdleKeys;
 use crate::context::Context;
 use crate::path::ZnodePath;
-use crate::runtime::{Task, restarted};
+use crate::runtime::restarted;
 use crate::session::{NodeMode, Session, Write};
 use crate::util::time::Instant;
 use crate::util::uuids;
@@ -111,8 +111,7 @@ impl Tombstones {
         if !list.has_sweeper {
             list.has_sweeper = true;
             let (swept, session) = (self.clone(), session.clone());
-            let sweep = move || -> Task { Box::pin(swept.clone().sweep(session.clone())) };
-            context.spawn(restarted(Box::new(sweep)));
+            context.spawn(restarted(move || swept.clone().sweep(session.clone())));
         }
         tombstone
     }

@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use tokio::task;
 
 use crate::locks::scope::{current_scopes, innermost_scope, thread_owner};
+use crate::util::few::Few;
 
 /// The code that has acquired a guard.
 #[derive(Clone, Debug)]
@@ -28,7 +29,7 @@ enum Task {
 /// The code that closes a client, as [`Closer::current`] finds it. A binding adds what only it can know.
 #[derive(Clone, Debug)]
 pub struct Closer {
-    pub(crate) scopes: Vec<u64>,
+    pub(crate) scopes: Few<u64>,
     thread: u64,
     task: Option<task::Id>,
     /// The call may have interrupted a user's function on this thread. It then waits for no other code, because that function's grace

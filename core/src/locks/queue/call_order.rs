@@ -38,9 +38,10 @@ const MAX_REORDERINGS: u8 = 2;
 /// are few enough to be recalled cheaply if that create is refused.
 const MAX_BEHIND_NEW_DIRECTORY: u64 = 8;
 
-/// The lines of one client, by the lock's directory.
+/// The lines of one client, by the lock's directory. A line is boxed, because the map keeps the memory of an unused value until it is
+/// pruned.
 #[derive(Debug, Default)]
-struct Lines(WeakMap<ZnodePath, Mutex<Line>>);
+struct Lines(WeakMap<ZnodePath, Mutex<Box<Line>>>);
 
 impl PerClient for Lines {
     fn for_client(_: &Context) -> Lines {
@@ -155,7 +156,7 @@ impl Line {
 /// The rank of a call among its client's calls for the same lock.
 #[derive(Clone)]
 pub(super) struct Ticket {
-    line: Arc<Mutex<Line>>,
+    line: Arc<Mutex<Box<Line>>>,
     number: u64,
 }
 

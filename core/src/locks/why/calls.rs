@@ -50,8 +50,8 @@ pub(crate) struct Call {
 #[derive(Debug, Default)]
 pub(super) struct State {
     pub(super) granted: Option<Instant>,
-    /// The id and the origin of the block or function that runs under the guard.
-    pub(super) block: Option<(u64, Origin)>,
+    /// The id and the origin of the block or function that runs under the guard. Boxed, because a waiter has none.
+    pub(super) block: Option<Box<(u64, Origin)>>,
     /// `true` if the program has dropped the guard without a release.
     pub(super) is_dropped: bool,
     /// `true` once `own_waits.rs` has looked at the wait.
@@ -86,7 +86,7 @@ impl Call {
 
     /// Returns the place of the acquire, or an empty text. A loop acquires in zkcoord's own code, so its function stands for it.
     pub(crate) fn site(&self) -> String {
-        let of_block = || self.state.lock().block.as_ref().map(|(_, origin)| origin.site.to_string());
+        let of_block = || self.state.lock().block.as_deref().map(|(_, origin)| origin.site.to_string());
         Some(self.origin.site.to_string())
             .filter(|site| !site.is_empty())
             .or_else(of_block)
@@ -99,13 +99,13 @@ impl Call {
 
     /// Records that the block or function with the id `scope` starts under the guard.
     pub(crate) fn note_block(&self, scope: u64, origin: Origin) {
-        self.state.lock().block.get_or_insert((scope, origin));
+        self.state.lock().block.get_or_insert_with(|| Box::new((scope, origin)));
     }
 
     /// Returns the thread or task of the block, if a binding has named it or a loop has made the acquire. Otherwise that of the acquire.
     pub(super) fn runner_name(&self) -> Arc<str> {
         let state = self.state.lock();
-        let block = state.block.as_ref().map(|(_, block)| block);
+        let block = state.block.as_deref().map(|(_, block)| block);
         block
             .filter(|block| block.thread.is_some() || self.origin.site.to_string().is_empty())
             .unwrap_or(&self.origin)

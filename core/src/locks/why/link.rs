@@ -16,7 +16,7 @@ impl Call {
     /// Returns the link between the hold of this call and the waiting call `wait`.
     pub(super) fn link(&self, wait: &Call) -> Option<Link> {
         let state = self.state.lock();
-        let block = state.block.as_ref().map(|(scope, origin)| (*scope, origin));
+        let block = state.block.as_deref().map(|(scope, origin)| (*scope, origin));
         link(&self.origin, block, &wait.origin).filter(|_| !state.is_dropped)
     }
 }
@@ -43,7 +43,7 @@ mod tests {
     /// Code on the thread 1, or on another one. It is a task if its runner is not its thread.
     fn code(thread: u64, runner: Option<u64>, blocks_thread: bool, scopes: &[u64]) -> Origin {
         let (site, name) = (Site::Text(String::new()), "".into());
-        Origin { site, name, runner, thread: Some(thread), blocks_thread, scopes: scopes.to_vec() }
+        Origin { site, name, runner, thread: Some(thread), blocks_thread, scopes: scopes.into() }
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::panic::Location;
 use std::sync::Arc;
 
 use crate::locks::scope::{current_scopes, thread_owner};
+use crate::util::few::Few;
 use crate::util::hash::hash_of;
 
 thread_local! {
@@ -32,7 +33,7 @@ pub struct Origin {
     /// `true` if the whole thread waits for the call.
     pub(crate) blocks_thread: bool,
     /// The ids of the enclosing blocks and functions.
-    pub(crate) scopes: Vec<u64>,
+    pub(crate) scopes: Few<u64>,
 }
 
 /// A place in the program.

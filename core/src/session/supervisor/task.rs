@@ -49,7 +49,7 @@ impl Supervisor {
             self.set_state(State::Suspended);
         }
         let supervisor = self.clone();
-        spawn(restarted(Box::new(move || Box::pin(supervisor.clone().run(first.take())))));
+        spawn(restarted(move || supervisor.clone().run(first.take())));
     }
 
     /// Keeps one session after another connected, until the client is closed. `current` is `None` if the client did not wait for
