@@ -38,8 +38,8 @@ impl Unreported {
             let job = this.0.lock().take();
             // Leave out a lost lock, which has a warning of its own, and ends the turn before its caller can report.
             if let (Some(job), HoldState::Released | HoldState::Lost(Loss::Resigned)) = (job, state) {
-                let message = "a job's turn has ended without a report, so the run has failed and other hosts may repeat it; \
-                               after the work, call the turn's succeed(), or in Python do the work inside \"with turn:\"";
+                let message = "a job's turn has ended without a report, so the run counts as failed and other hosts may repeat it; \
+                               when the work succeeds, call the turn's succeed(), or in Python do the work inside \"with turn:\"";
                 super::warn(&job, message);
             }
         });
