@@ -1,12 +1,13 @@
 //! One address for several servers, and handshakes that arrive late.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::thread;
 use std::time::Duration;
 
 use crate::support::{SHORT_SESSION, Sandbox, TIMEOUT, ensemble};
 use zkcoord::{Client, ErrorCode};
-use zkcoord_testkit::{ZooKeeper, shared};
+use zkcoord_testkit::{ZooKeeper, eventually, shared};
 
 /// Waits for a write over a new connection.
 fn await_write(client: &Client) {
@@ -30,12 +31,36 @@ fn a_silent_server_does_not_hold_up_the_next_attempt_at_its_address() {
     assert!(guard.is_held());
 }
 
-fn forward_frame(mut from: &TcpStream, mut to: &TcpStream) {
+fn forward_frame(mut from: &TcpStream, mut to: &TcpStream) -> io::Result<()> {
     let mut length = [0; 4];
-    from.read_exact(&mut length).unwrap();
+    from.read_exact(&mut length)?;
     let mut body = vec![0; u32::from_be_bytes(length) as usize];
-    from.read_exact(&mut body).unwrap();
-    to.write_all(&[&length[..], &body].concat()).unwrap();
+    from.read_exact(&mut body)?;
+    to.write_all(&[&length[..], &body].concat())
+}
+
+#[test]
+fn a_connection_that_ends_right_after_its_handshake_does_not_hold_up_the_next_attempt() {
+    let sandbox = Sandbox::new();
+    let (balancer, relay) = (sandbox.proxy(), TcpListener::bind("127.0.0.1:0").unwrap());
+    let client = sandbox.client_with(&balancer.address(), 2 * TIMEOUT);
+    balancer.rotate(&[relay.local_addr().unwrap().to_string()]);
+    balancer.cut();
+    // It is a race whether the client first sends a request or sees the end, so try several times.
+    let relaying = thread::spawn(move || {
+        for _ in 0..8 {
+            let (near, far) = (relay.accept().unwrap().0, TcpStream::connect(shared().host(0)).unwrap());
+            let exchange = || forward_frame(&near, &far).and_then(|()| forward_frame(&far, &near));
+            let _handshake_and_ping = exchange().and_then(|()| exchange());
+            drop(near);
+            // Refuse the reconnect that zookeeper-client may make by itself.
+            drop(relay.accept());
+        }
+    });
+    assert!(eventually(TIMEOUT, || relaying.is_finished()));
+    relaying.join().unwrap();
+    balancer.rotate(&[shared().host(0)]);
+    await_write(&client);
 }
 
 #[test]
@@ -47,8 +72,8 @@ fn a_connection_that_goes_silent_after_its_handshake_does_not_cost_the_session()
     balancer.rotate(&[relay.local_addr().unwrap().to_string(), shared().host(0), shared().host(0)]);
     balancer.cut();
     let (near, far) = (relay.accept().unwrap().0, TcpStream::connect(shared().host(0)).unwrap());
-    forward_frame(&near, &far);
-    forward_frame(&far, &near);
+    forward_frame(&near, &far).unwrap();
+    forward_frame(&far, &near).unwrap();
     await_write(&client);
     assert_eq!(client.session_id().unwrap(), session);
 }

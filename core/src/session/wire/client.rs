@@ -55,14 +55,39 @@ impl Client {
         Some(Client { zk: self.zk.chroot(chroot).ok()?, ..self })
     }
 
-    /// Returns a future that completes when the connection ends. It observes state changes from the time of this call, and
-    /// holds no handle that would keep the session open.
-    pub(crate) fn ended(&self, task: OwnedTask) -> impl Future<Output = LinkEnd> + use<> {
+    /// Returns a future for the state after the connection, which may have ended already.
+    fn disconnected(&self) -> impl Future<Output = zk::SessionState> + use<> {
         let mut states = self.zk.state_watcher();
         async move {
-            let state = tokio::select! {
+            match states.peek_state() {
                 // Treat any change as the end, because the watcher can miss a disconnect that is followed by a reconnect.
-                state = states.changed() => state,
+                zk::SessionState::SyncConnected | zk::SessionState::ConnectedReadOnly => {
+                    states.changed().await
+                }
+                state => state,
+            }
+        }
+    }
+
+    /// Runs `requests`, but fails as soon as the connection ends. zookeeper-client fails only the requests that it has sent, and keeps
+    /// the others for a reconnect that may never come.
+    pub(crate) async fn while_connected<T>(
+        &self,
+        requests: impl Future<Output = Result<T, Error>>,
+    ) -> Result<T, Error> {
+        tokio::select! {
+            biased;
+            outcome = requests => outcome,
+            _ = self.disconnected() => Err(zk::Error::ConnectionLoss.into()),
+        }
+    }
+
+    /// Returns a future that completes when the connection has ended. It holds no handle that would keep the session open.
+    pub(crate) fn ended(&self, task: OwnedTask) -> impl Future<Output = LinkEnd> + use<> {
+        let (disconnected, states) = (self.disconnected(), self.zk.state_watcher());
+        async move {
+            let state = tokio::select! {
+                state = disconnected => state,
                 () = task.finished() => states.peek_state(),
             };
             match state {
