@@ -161,6 +161,7 @@ def test_a_wait_that_other_code_may_end_is_only_a_cycle(sandbox, start, source):
     start(source)
     found = report(sandbox, until=lambda found: found["cycle"] or found["deadlock"])
     assert (found["deadlock"], found["cycle"]) == ([], [sandbox.root + "/lock"])
+    assert "deadlock" not in call(sandbox, "why", "/lock").out
 
 
 def test_a_cycle_names_the_timeout_that_may_end_it(sandbox, start):

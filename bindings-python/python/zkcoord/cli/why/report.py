@@ -39,7 +39,7 @@ class Report:
             lines.append(self._verdict("deadlock", self._deadlock, ""))
         if self._cycle:
             unless = "unless a guard was passed on, or one of these calls is not awaited"
-            lines.append(self._verdict("cycle", self._cycle, f"; it is a deadlock, {unless}"))
+            lines.append(self._verdict("cycle", self._cycle, f"; it is stuck, {unless}"))
         return "\n".join(map(printable, lines))
 
     def as_json(self) -> dict[str, object]:
