@@ -7,9 +7,9 @@ use std::sync::Arc;
 use super::guard::Guard;
 use super::why::{Call, Origin, Site, Wanted};
 use crate::context::SharedContext;
-use crate::op::{Op, Record, Tracker};
+use crate::op::{Op, SuccessHook, Tracker};
 
-impl Record for Call {
+impl SuccessHook for Call {
     fn succeed(self: Arc<Self>, guard: &dyn Any) {
         // In a child of fork(), a guard has no holds.
         let holds = guard.downcast_ref().map_or(&[][..], Guard::holds);
@@ -32,7 +32,7 @@ impl<T> Op<T> {
         let (location, context) = (Location::caller(), context.get().ok().map(Arc::downgrade));
         let start = move |deadline, is_blocking| {
             let origin = Origin::take(Site::Rust(location), is_blocking);
-            Some(Call::start(origin, wanted?, context?, deadline) as Arc<dyn Record>)
+            Some(Call::start(origin, wanted?, context?, deadline) as Arc<dyn SuccessHook>)
         };
         self.tracked(Tracker::Ready(Box::new(start)), guard_of)
     }

@@ -33,7 +33,7 @@ use outcome::ObserverFn;
 pub use outcome::Outcome;
 use report::report;
 use tracker::Tracked;
-pub(crate) use tracker::{Record, Tracker};
+pub(crate) use tracker::{SuccessHook, Tracker};
 
 /// A pending operation. Await it on any executor, [`wait`](Op::wait) for it on a thread, or
 /// [pass a callback](Op::on_done).
@@ -289,10 +289,10 @@ impl<T: Send + 'static> Op<T> {
         {
             runtime.note_outage_error(error);
         }
-        if let Some((Tracker::Running(record), value_of)) = self.tracked.take()
+        if let Some((Tracker::Running(hook), value_of)) = self.tracked.take()
             && let Some(value) = outcome.as_ref().ok().and_then(value_of)
         {
-            record.succeed(value);
+            hook.succeed(value);
         }
         if let Some((instruments, count)) = self.count.take() {
             count(&instruments, &outcome);

@@ -5,18 +5,18 @@ use std::sync::Arc;
 
 use super::{Deadline, Op};
 
-/// The record of a running operation. It is dropped if the operation fails or is dropped.
-pub(crate) trait Record: Send + Sync {
+/// Receives the value of a running operation. It is dropped if the operation fails or is dropped.
+pub(crate) trait SuccessHook: Send + Sync {
     fn succeed(self: Arc<Self>, value: &dyn Any);
 }
 
-/// Makes the record when the operation starts. The second argument tells whether the calling thread waits for the operation.
-type Start = Box<dyn FnOnce(Deadline, bool) -> Option<Arc<dyn Record>> + Send>;
+/// Makes the hook when the operation starts. The second argument tells whether the calling thread waits for the operation.
+type Start = Box<dyn FnOnce(Deadline, bool) -> Option<Arc<dyn SuccessHook>> + Send>;
 
 /// Follows one operation.
 pub(crate) enum Tracker {
     Ready(Start),
-    Running(Arc<dyn Record>),
+    Running(Arc<dyn SuccessHook>),
 }
 
 /// A tracker, and the function that finds its value in a result.
@@ -35,7 +35,7 @@ impl<T> Op<T> {
 
     pub(super) fn start_tracker(&mut self, deadline: Deadline, is_blocking: bool) {
         if let Some((Tracker::Ready(start), value_of)) = self.tracked.take() {
-            self.tracked = start(deadline, is_blocking).map(|record| (Tracker::Running(record), value_of));
+            self.tracked = start(deadline, is_blocking).map(|hook| (Tracker::Running(hook), value_of));
         }
     }
 }
