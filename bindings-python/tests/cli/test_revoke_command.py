@@ -63,7 +63,8 @@ def test_the_holders_that_have_not_released_are_named(sandbox: Sandbox, client: 
 
 
 def test_a_release_is_reported(sandbox: Sandbox, client: Client) -> None:
-    release_when_asked(client.mutex("/lock", identity="web-1").acquire())
+    guard = client.mutex("/lock", identity="web-1").acquire()
+    release_when_asked(guard)
     assert call(sandbox, "revoke", "/lock") == (0, "asked web-1 to release /lock: released\n", "")
 
 
