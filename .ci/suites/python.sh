@@ -15,7 +15,7 @@ documents=("$package"/tests/test_{readme,docs,frameworks,migration,mixed_fencing
 # These depend on the interpreter: on its frames, signals, exit, fork, threads, asyncio, pickles and argument parser.
 interpreter=(
     "$package"/tests/test_{advice,decorator,dropped_guards,exit,fork,once_exit,reentry,signals,subinterpreter,threads}.py
-    "$package"/tests/{test_unfinished_work.py,aio,cli/test_generated_help.py,cli/test_usage.py}
+    "$package"/tests/{test_unfinished_work.py,aio,cli/test_generated_help.py,cli/test_interruption.py,cli/test_usage.py}
 )
 
 run_tests() { count_report "$report" pytest --quiet --junit-xml "$report" "$@"; }

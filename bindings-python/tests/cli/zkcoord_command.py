@@ -113,7 +113,7 @@ class Running:
 
     def finish(self) -> Ran:
         out, err = self.process.communicate(timeout=TIMEOUT)
-        assert "Traceback" not in err
+        assert "Traceback" not in err, err
         return Ran(self.process.returncode, out, err)
 
     def signal(self, number: int) -> None:

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import _thread
 import signal
+import sys
+import time
+import warnings
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from types import FrameType
@@ -34,12 +38,32 @@ def interruptible() -> Iterator[None]:
     before = {number: signal.getsignal(number) for number in _ENDING}
     # A signal that was ignored when the process started, as by nohup, stays ignored.
     handled = [number for number, handler in before.items() if handler is not signal.SIG_IGN]
+    hook_before = sys.unraisablehook
+    may_raise = True
 
     def interrupt(number: int, _frame: FrameType | None) -> None:
-        for each in handled:
-            signal.signal(each, signal.SIG_IGN)
-        raise Interrupted(number)
+        nonlocal may_raise
+        if may_raise:
+            may_raise = False
+            _ignore_leaks()
+            raise Interrupted(number)
 
+    def recover(unraisable: sys.UnraisableHookArgs) -> None:
+        """Repeats a signal that has interrupted a finalizer, because Python discards the exceptions of those."""
+        nonlocal may_raise
+        if not isinstance(unraisable.exc_value, Interrupted):
+            hook_before(unraisable)
+            return
+        # From another thread, and with the assignment last, because an exception in this hook would be discarded too.
+        _thread.start_new_thread(repeat, (signal.Signals(unraisable.exc_value.signal),))
+        may_raise = True
+
+    def repeat(number: signal.Signals) -> None:
+        while not may_raise:
+            time.sleep(0.01)
+        _thread.interrupt_main(number)
+
+    sys.unraisablehook = recover
     for number in handled:
         signal.signal(number, interrupt)
     try:
@@ -47,6 +71,13 @@ def interruptible() -> Iterator[None]:
     finally:
         for number in handled:
             signal.signal(number, before[number])
+        sys.unraisablehook = hook_before
+
+
+def _ignore_leaks() -> None:
+    """Hides the warnings about objects that no ``with`` block owned at the interruption. The exit closes them."""
+    warnings.simplefilter("ignore", ResourceWarning)
+    warnings.filterwarnings("ignore", "the guard of lock ", RuntimeWarning)
 
 
 def ignore_reloads() -> None:
