@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-import _thread
 import signal
 import sys
+import threading
 import time
 import warnings
 from collections.abc import Iterator
@@ -55,13 +55,13 @@ def interruptible() -> Iterator[None]:
             hook_before(unraisable)
             return
         # From another thread, and with the assignment last, because an exception in this hook would be discarded too.
-        _thread.start_new_thread(repeat, (signal.Signals(unraisable.exc_value.signal),))
+        threading.Thread(target=repeat, args=[unraisable.exc_value.signal], daemon=True).start()
         may_raise = True
 
-    def repeat(number: signal.Signals) -> None:
+    def repeat(number: int) -> None:
         while not may_raise:
             time.sleep(0.01)
-        _thread.interrupt_main(number)
+        signal.raise_signal(number)
 
     sys.unraisablehook = recover
     for number in handled:
@@ -69,6 +69,7 @@ def interruptible() -> Iterator[None]:
     try:
         yield
     finally:
+        may_raise = False
         for number in handled:
             signal.signal(number, before[number])
         sys.unraisablehook = hook_before
