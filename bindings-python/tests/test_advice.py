@@ -150,18 +150,6 @@ def test_a_class_names_the_method_that_makes_its_objects(client: Client, module:
             make()
 
 
-def test_errors_name_the_public_class(client: Client) -> None:
-    calls: list[tuple[Any, str]] = [
-        (client.mutex, "Client.mutex"),
-        (client.counter, "Client.counter"),
-        (client.mutex("/l").stats, "Mutex.stats"),
-        (client.striped_counter("/n").add, "StripedCounter.add"),
-    ]
-    for call, name in calls:
-        with pytest.raises(TypeError, match=rf"^{name}\(\) "):
-            call(1, 2, 3)
-
-
 def test_what_belongs_to_a_session_cannot_be_pickled_or_copied(client: Client) -> None:
     with client.mutex("/lock").acquire() as guard:
         for thing in (client, client.mutex("/lock"), client.counter("/counter"), client.rw_lock("/l"), guard):

@@ -24,9 +24,8 @@ This decides only a message, unless the program turns warnings into errors:
 These decide neither an outcome nor a warning:
 
 - ``origin.py`` finds the lines that ``zkcoord why`` shows. It assumes that a code object and ``f_lasti`` fix the line.
-- ``methods.py`` makes a ``TypeError`` name the public class, and assumes that a function can be rebuilt from its
-  code. For mocks it sets asyncio's private mark of a coroutine function, which can go once we require Python 3.12.
-  It assumes that mock's autospec trusts ``__class__``.
+- ``methods.py`` sets asyncio's private mark of a coroutine function for mocks, which can go once we require Python
+  3.12. It assumes that mock's autospec trusts ``__class__``.
 - ``secrets.py`` removes our variables from a traceback. It assumes that a cleared frame keeps its code and its line.
 - ``decision.py`` saves time. It assumes that ``__class__`` can be assigned between classes with equal slots.
 

@@ -1,11 +1,10 @@
-"""Adjusts how methods appear in error messages and to :mod:`unittest.mock`."""
+"""Adjusts how methods appear to :mod:`unittest.mock`."""
 
 from __future__ import annotations
 
 import inspect
 import sys
 from collections.abc import Callable
-from types import FunctionType
 from typing import TypeVar
 
 _Function = TypeVar("_Function", bound=Callable[..., object])
@@ -36,19 +35,3 @@ class PassesForFunction:
 
     def __call__(self, *args: object, **kwargs: object) -> object:
         return self._method(*args, **kwargs)
-
-
-def adopt_methods(cls: type) -> None:
-    """Gives a public class copies of the methods of its private bases, so that errors name it."""
-    definers = {name: each for each in reversed(cls.__mro__) for name in vars(each) if name[0] != "_"}
-    for name, definer in definers.items():
-        method = vars(definer)[name]
-        if "._" in definer.__module__ and isinstance(method, FunctionType):
-            copy = FunctionType(
-                method.__code__, method.__globals__, name, method.__defaults__, method.__closure__
-            )
-            copy.__kwdefaults__ = method.__kwdefaults__
-            copy.__annotations__ = method.__annotations__
-            copy.__doc__ = method.__doc__
-            copy.__qualname__ = f"{cls.__name__}.{name}"
-            setattr(cls, name, copy)

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Generic, NoReturn, Protocol, Self, TypeVar
 
 from zkcoord import _zkcoord
-from zkcoord._interpreter.methods import adopt_methods
 from zkcoord._operations.advice import ObjectAdvice
 from zkcoord._runtime.spans import Subject
 from zkcoord.stats import HoldStats, WaitStats
@@ -21,11 +20,6 @@ def public_name(thing: object) -> str:
 
 class PublicObject(ObjectAdvice):
     """The base of objects that belong to a session: of no use in another process, and never there twice in this one."""
-
-    def __init_subclass__(cls) -> None:
-        super().__init_subclass__()
-        if "._" not in cls.__module__:
-            adopt_methods(cls)
 
     def __reduce_ex__(self, protocol: object) -> NoReturn:
         advice = "it belongs to a session of this process; pass the path, and connect where it is used"
