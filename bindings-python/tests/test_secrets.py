@@ -9,7 +9,7 @@ import pytest
 import zkcoord
 from conftest import REFUSING
 from zkcoord import Sasl, Tls, aio, diagnostics
-from zkcoord._interpreter.success import is_shutdown
+from zkcoord._interpreter.success import JobStart
 
 SECRET = "hunter2"
 KEY = f"-----BEGIN PRIVATE KEY-----\n{SECRET}\n-----END PRIVATE KEY-----\n"
@@ -103,7 +103,7 @@ def test_a_signal_shows_no_secret_and_still_counts_as_a_shutdown():
     try:
         with pytest.raises(SystemExit) as raised:
             zkcoord.connect(REFUSING, connect_timeout=Interrupting(), **VALID)
-        assert is_shutdown(raised.value, None)
+        assert JobStart().is_shutdown(raised.value)
     finally:
         signal.signal(signal.SIGTERM, previous)
     assert_hidden(raised.value)

@@ -6,6 +6,9 @@ These files decide an outcome:
   signal handler's frame is in the traceback, and still holds the signal's number and the interrupted frame. It errs
   if a job calls its own signal handler. It assumes that gevent and eventlet suspend a greenlet in a ``switch`` method.
   The same test of frames tells whether a handler is closing the client, and so has interrupted a guard's code.
+- ``compiled.py``: whether a handler that Cython or mypyc has compiled has ended a job. It assumes the names that they
+  give to frames and classes. It errs if the job exits through a function with the handler's name and module, or if the
+  job both installs and removes the handler.
 - ``entered.py``: which guard the end of ``with lock:`` releases. It assumes that ``with`` and the exit stacks load
   ``__exit__`` just before they call ``__enter__``, on the same thread.
 - ``signals.py``: whether a block releases its lock if a signal arrives as it ends. It assumes that pending handlers

@@ -10,7 +10,7 @@ from typing import Generic, Self, TypeVar
 
 from zkcoord import _zkcoord
 from zkcoord._interpreter import origin
-from zkcoord._interpreter.success import is_stop_request, is_success
+from zkcoord._interpreter.success import JobStart
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._runtime import log
 from zkcoord._runtime.owner import FunctionScope
@@ -88,7 +88,7 @@ class Call(Generic[_T, _Guard]):
 
     def __init__(self, run: Run[_T], work: _zkcoord.Work, guard: _Guard, scope: FunctionScope) -> None:
         self._run, self._work, self._scope = run, work, scope
-        self._earlier = sys.exception()
+        self._job_start = JobStart() if run._is_job else None
         self.shard = work.shard
         self.guard = guard
         self.result: _T | None = None
@@ -98,12 +98,12 @@ class Call(Generic[_T, _Guard]):
         pass
 
     def __exit__(self, kind: object, error: BaseException | None, *_: object) -> bool:
-        if self._run._is_job and error is not None and is_success(kind, error, self._earlier):
+        if self._job_start and error is not None and self._job_start.is_success(kind, error):
             # The job's own sys.exit(0) takes effect once its success is recorded.
             self._run._failures.append(error)
             self._run.native.leave()
             error = None
-        elif self._run._is_job and error is not None and is_stop_request(error, self._earlier):
+        elif self._job_start and error is not None and self._job_start.is_stop_request(error):
             # Leave first, so that the core can tell this planned stop from a crash, which uses an attempt.
             self._run.native.leave()
         verdict, failure = self._work.complete(_outcome(error), "" if error is None else _describe(error))
