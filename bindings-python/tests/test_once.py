@@ -179,3 +179,17 @@ def test_a_sweep_does_not_make_a_failed_job_look_running(client: Client) -> None
         job.run(_fail)
     client.value("/job/lock/_zkcoord-sweep").set(b"")
     assert not job.status().running
+
+
+@pytest.mark.parametrize("option", ["key", "schedule", "every"])
+def test_a_job_whose_only_option_is_none_is_not_run(client: Client, option: str) -> None:
+    job = client.once("/job", **{option: None})
+    for start in (lambda: job.run(list), job.begin):
+        with pytest.raises(zkcoord.InvalidArgument, match=f"^{option} None: .* omit the argument"):
+            start()
+    assert client.once("/job").run(lambda: "ran") == "ran"
+    assert job.status().last_success is not None
+    for control in (job.pause, job.resume, job.trigger, job.forget):
+        control()
+    forwarded = client.once("/job", key="v1", schedule=None, every=None)
+    assert forwarded.run(lambda: "ran") == "ran"

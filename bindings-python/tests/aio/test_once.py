@@ -138,3 +138,11 @@ async def test_a_job_is_paused_triggered_and_resumed(client: aio.Client) -> None
         assert turn.due == turn.guard.due
     await job.resume()
     assert (await job.begin(TIMEOUT)).why == "done"
+
+
+async def test_a_job_whose_key_is_none_is_not_run(client: aio.Client) -> None:
+    job = client.once("/job", key=None)
+    for start in (lambda: job.run(list), job.begin):
+        with pytest.raises(zkcoord.InvalidArgument, match=r"^key None: "):
+            await start()
+    assert (await job.status()).last_success is None

@@ -3,13 +3,22 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Any, TypeVar
 
 _Function = TypeVar("_Function", bound=Callable[..., object])
 
 
 class _Default:
     """Mixed into the type of a default value."""
+
+
+class _NoValue(_Default):
+    def __repr__(self) -> str:
+        return "..."
+
+
+# The default of a parameter for which ``None`` is not the same as leaving it out.
+OMITTED: Any = _NoValue()
 
 
 def marks_defaults(*names: str) -> Callable[[_Function], _Function]:
