@@ -71,7 +71,7 @@ export class Recipes {
 
   once(path: string, options?: OnceOptions): Once {
     const checked = onceOptions(options)
-    return new Once(unwrap(this.#native.once(check.text('path', path), checked, nameOf(options))), path)
+    return new Once(unwrap(this.#native.once(check.text('path', path), checked, nameOf(options))), path, options)
   }
 
   group(path: string): Group {

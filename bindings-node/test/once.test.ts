@@ -209,3 +209,17 @@ scenario('a turn that ends without a report warns', async ({ hosts }) => {
     assert.equal(errors.split('has ended without a report').length - 1, warnings, `${end}: ${errors}`)
   }
 })
+
+scenario('a job whose only option is undefined is not run', async ({ client }) => {
+  const own = await client()
+  for (const name of ['key', 'schedule', 'every']) {
+    const job = own.once(`/${name}`, { [name]: undefined })
+    const refusal = { name: 'InvalidArgumentError', message: new RegExp(`^${name} undefined: .* omit the option`) }
+    await assert.rejects(job.run(Date.now), refusal)
+    await assert.rejects(job.begin(), refusal)
+    assert.equal(await own.once(`/${name}`, { tz: undefined }).run(() => 'ran'), 'ran')
+    assert((await job.status()).lastSuccess)
+    for (const control of ['pause', 'resume', 'trigger', 'forget'] as const) await job[control]()
+  }
+  assert.equal(await own.once('/job', { key: 'v1', schedule: undefined }).run(() => 'ran'), 'ran')
+})
