@@ -49,12 +49,19 @@ def test_skip_ok_covers_only_a_key_that_is_done_or_is_not_waited_for(
     assert run(sandbox, "once", "--every", "1d", "--skip-ok", "/daily", "--", "false") == (0, "", "")
 
 
+@pytest.mark.parametrize("option", ["--key", "--schedule", "--every"])
+def test_an_option_from_an_unset_variable_is_refused(sandbox: Sandbox, option: str) -> None:
+    ran = run(sandbox, "once", option, "", "/job", "--", "echo", "ran", TZ="UTC")
+    assert (ran.code, ran.out, option[2:] in ran.err) == (64, "", True), ran
+
+
 def test_a_key_with_an_unexpanded_variable_is_refused(sandbox: Sandbox, client: Client) -> None:
-    for key in ("$(date +%F)", "v${RELEASE}", "$TAG", "`date`", "{{ ds }}", "%RELEASE%"):
+    variables = ("v${RELEASE}", "$TAG", "v$TAG", "release-$tag", "release_$tag", "%RELEASE%")
+    for key in (*variables, "$(date +%F)", "`date`", "{{ ds }}"):
         ran = run(sandbox, "once", "--key", key, "/job", "--", "echo", "ran")
         assert (ran.code, ran.out) == (64, "")
         assert "was not expanded" in ran.err
-    for key in ("5$", "$5", "50%", '{"a": 1}'):
+    for key in ("5$", "$5", "50%", '{"a": 1}', "Foo$Bar", "shop.Foo$$anonfun$1"):
         assert run(sandbox, "once", "--key", key, "/job", "--", "true").code == 0
     client.once("/job", key="$TAG").run(list)
     assert run(sandbox, "once", "--forget", "--key", "$TAG", "/job").code == 0

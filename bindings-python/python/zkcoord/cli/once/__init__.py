@@ -61,8 +61,15 @@ start or success may not have been recorded; 69 no server responds; 1 with --sta
 is overdue; 1 with --pause, --resume or --trigger, there is no such job. The rest are the
 same as for zkcoord lock.
 """
-# A variable or a command of a shell, or a placeholder of a template.
-_UNEXPANDED = re.compile(r"\$[A-Za-z_{(]|`.+`|\{\{|\A(\{\w+\}|<\w+>|%\w+%|%s)\Z")
+_UNEXPANDED = re.compile(
+    r"""
+    \$[{(] | `.+`                       # an expansion or a command of a shell
+    | (?<![A-Za-z0-9$])\$[A-Za-z_]      # a variable that begins a word
+    | \$[A-Z][A-Z0-9_]+\b               # inside a word only one in capitals, because Foo$Bar is a class of Java
+    | \{\{ | \A(\{\w+\}|<\w+>|%\w+%|%s)\Z    # a placeholder of a template
+    """,
+    re.VERBOSE,
+)
 
 
 def add_to(commands: options.Commands) -> None:
