@@ -285,13 +285,9 @@ TABLE = [
         ours="ZKCOORD_LOCK ZKCOORD_TOKEN set, $?=0",
         why="The command needs its fencing token.",
     ),
-    Row(
-        "C locale",
-        "LC_CTYPE=C $W env > out; show ^LC_",
-        "LC_CTYPE=C, $?=0",
-        ours="LC_CTYPE=C.UTF-8, $?=0",
-        why="Python sets it (PEP 538), and commands under cron may rely on it.",
-    ),
+    Row("C locale", "LC_CTYPE=C $W env > out; show ^LC_", "LC_CTYPE=C, $?=0"),
+    Row("no locale", "env -u LANG -u LC_ALL -u LC_CTYPE $W env > out; say $(grep -c ^LC_ out)", "0, $?=0"),
+    Row("own locale", "LC_CTYPE=C.UTF-8 $W env > out; show ^LC_", "LC_CTYPE=C.UTF-8, $?=0"),
     Row(
         "closed stdin",
         "$W test -e /dev/stdin <&-",
@@ -323,6 +319,9 @@ SHORT = {
     "Ctrl-C after a prompt, slow cleanup",
     "timeout sends SIGINT",
     "environment",
+    "C locale",
+    "no locale",
+    "own locale",
     "ignored and blocked signals",
 }
 assert SHORT.issubset(row.name for row in TABLE)

@@ -6,6 +6,7 @@ import argparse
 import os
 import sys
 import time
+from contextlib import suppress
 
 from zkcoord import diagnostics
 from zkcoord.cli import options, program
@@ -66,6 +67,21 @@ def time_left(client: Client, deadline: float | None) -> float | None:
     return max(0.0, deadline - time.monotonic()) or client.session_timeout / 4
 
 
+def _callers_environment() -> dict[str, str]:
+    """Returns the environment without the ``LC_CTYPE`` that Python sets for itself in the C locale (PEP 538).
+
+    With that, ``grep`` would drop the lines of a file that are not UTF-8. Only Linux keeps the caller's value.
+    """
+    environment = dict(os.environ)
+    with suppress(OSError), open("/proc/self/environ", "rb") as file:
+        at_start = os.fsdecode(file.read()).split("\0")
+        environment.pop("LC_CTYPE", None)
+        for name, _, value in (entry.partition("=") for entry in at_start):
+            if name == "LC_CTYPE":
+                environment.setdefault(name, value)
+    return environment
+
+
 class LockedCommand:
     """The command, and the client whose locks it runs under."""
 
@@ -91,7 +107,7 @@ class LockedCommand:
         if self._given.verbose or self._out.json:
             text = f"acquired {path}, token {guard.token}"
             self._out.event("acquired", text, token=guard.token, node=guard.node)
-        environment = {**os.environ, "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
+        environment = {**_callers_environment(), "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
         if guard.due is not None:
             environment["ZKCOORD_DUE"] = guard.due.isoformat().replace("+00:00", "Z")
         # The command may print its environment, or pass it on. The name of a file or a principal is no secret.

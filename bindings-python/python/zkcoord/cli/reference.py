@@ -139,8 +139,8 @@ loss must be able to kill.
 - If a calling script, or a pager in it, reads or configures the terminal while
   the command runs, the whole job stops until fg.
 - A missing command gives the exit code 127 instead of 69.
-- The environment changes as described above. In the C locale, it also gains
-  LC_CTYPE=C.UTF-8.
+- The environment changes as described above. On other systems than Linux, the
+  C locale also becomes one with UTF-8, in LC_CTYPE.
 - A closed standard stream becomes /dev/null.
 - SIGPIPE and SIGXFSZ get their default action, even if the caller ignores them.
 """,
