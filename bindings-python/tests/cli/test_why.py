@@ -10,6 +10,8 @@ import pytest
 import zkcoord
 from conftest import TIMEOUT, eventually
 from zkcoord.cli.why import answer
+from zkcoord.cli.why.report import Report
+from zkcoord.cli.why.search import Holder, Lock
 from zkcoord_command import Running, call
 
 pytestmark = pytest.mark.slow
@@ -112,6 +114,123 @@ def test_the_line_of_the_acquire_is_named(sandbox, start, source, state):
     _, place = start(source)
     hold = first_hold(report(sandbox))
     assert (hold["site"].split()[0].rpartition("/")[2], hold["state"]) == (place, state)
+
+
+IN_A_POOL = "\nThreadPoolExecutor().submit({})"
+IN_A_TASK = "\n await asyncio.create_task({})\nasyncio.run(in_loop(work))"
+FUNCTIONS = {
+    "pool": "@zkcoord.locked(lambda: mutex)  # here\ndef ship(): hang()" + IN_A_POOL.format("ship"),
+    "caller": "@mutex.locked  # here\ndef ship(): hang()\nship()",
+    "generator": "@mutex.locked  # here\ndef ship(): yield hang()" + IN_A_POOL.format("list, ship()"),
+    "job": "def ship(): hang()  # here" + IN_A_POOL.format("client.once('/lock').run, ship"),
+    "task": "async def work(c):\n @aio.locked(lambda: c.mutex('/lock'))  # here\n async def ship(): hang()"
+    + IN_A_TASK.format("ship()"),
+    "async generator": "async def work(c):\n @c.semaphore('/lock', 1).locked  # here\n async def ship(): yield hang()"
+    + IN_A_TASK.format("anext(ship())"),
+    "async job": "async def work(c):\n async def ship(): hang()  # here"
+    + IN_A_TASK.format("c.once('/lock').run(ship)"),
+}
+
+
+@pytest.mark.parametrize("source", FUNCTIONS.values(), ids=FUNCTIONS)
+def test_the_function_under_the_lock_is_named(sandbox, start, source):
+    _, place = start(source)
+    assert f"{place} in ship" in first_hold(report(sandbox))["site"]
+
+
+def test_a_locked_function_is_named_while_it_waits_and_not_for_its_own_acquires(sandbox, client, start):
+    with client.mutex("/other"):
+        _, place = start(
+            "@client.mutex('/other').locked  # here\ndef ship(): pass\n"
+            "@client.mutex('/outer').locked\ndef order():\n with mutex: ready(); ship()\norder()"
+        )
+        hold = first_hold(report(sandbox, until=has_wait))
+        assert (", for " in hold["site"], f"{place} in ship" in hold["waits"][0]["site"]) == (False, True)
+
+
+RING = """
+held = threading.Barrier(COUNT + 1)
+def hold(number):
+    with client.mutex(f"/ring/{number}"):
+        held.wait()
+        client.mutex(f"/ring/{(number + 1) % COUNT}").acquire()
+for number in range(COUNT): threading.Thread(target=hold, args=[number]).start()
+held.wait(); ready()
+"""
+
+
+def start_ring(sandbox, client, start, count):
+    start(RING.replace("COUNT", str(count)))
+    assert eventually(lambda: sum(each.waiters for each in client.inspect_all("/ring")) == count)
+    return sorted(f"{sandbox.root}/ring/{number}" for number in range(count))
+
+
+@pytest.mark.parametrize(("count", "round_trip"), [(2, 0.1), (5, 0.1), (2, 0.4), (200, 0)])
+def test_each_question_has_its_own_time(kit, sandbox, client, start, count, round_trip):
+    paths = start_ring(sandbox, client, start, count)
+    with kit.proxy(sandbox.zookeeper.hosts) as proxy:
+        proxy.delay(round_trip / 2)
+        found = call(None, "why", "--json", "--hosts", proxy.address + sandbox.root, "/ring/0").json()
+    problems = [each["problem"] for lock in found["locks"] for each in (lock, *lock["holders"])]
+    assert (set(problems), found["deadlock"]) == ({None}, paths)
+
+
+@pytest.mark.unix("SIGSTOP")
+def test_a_holder_is_not_blamed_for_a_silent_server(kit, sandbox, start):
+    start("with mutex: hang()")[0].send_signal(signal.SIGSTOP)  # so that the question stays open
+    with kit.proxy(sandbox.zookeeper.hosts) as proxy:
+        asking = Running(sandbox, "why", "--timeout", "3", "--hosts", proxy.address + sandbox.root, "/lock")
+        sandbox.await_children("/lock", 2)
+        proxy.stall()
+        shown = asking.finish().out
+    assert ("the server did not answer" in shown, "frozen" in shown) == (True, False), shown
+
+
+def test_a_directory_shows_the_locks_that_keep_somebody_waiting(sandbox, client, start):
+    paths = start_ring(sandbox, client, start, 2)
+    start("with client.mutex('/ring/deep/quiet'): hang()")
+    twice = "for _ in range(2): threading.Thread(target=lambda: {}).start()"
+    start(twice.format("client.semaphore('/ring/deep/permits', 1).locked(hang)()"))
+    start(twice.format("client.once('/ring/deep/job', key='k').run(hang)"))
+    expected = sorted(
+        [*paths, *(f"{sandbox.root}/ring/deep/{name}" for name in ("permits", "job/key=k/lock"))]
+    )
+    sandbox.observer.set(f"{sandbox.root}/ring", b"notes")
+    for directory in ("/ring", "/"):
+        found = report(sandbox, directory, until=lambda found: len(found["locks"]) >= 4)
+        assert (sorted(lock["path"] for lock in found["locks"]), found["deadlock"]) == (expected, paths)
+    everything = call(None, "why", "--json", "--hosts", sandbox.zookeeper.hosts, "/").json()
+    assert set(paths) <= set(everything["deadlock"])
+
+
+def test_a_directory_without_waiters_is_not_called_free(sandbox, client):
+    with client.mutex("/locks/a"), client.mutex("/locks/deep/b"):
+        for directory in ("/locks", "/"):
+            advice = f"`zkcoord ls -r {directory}` lists them"
+            assert (
+                call(sandbox, "why", directory).out
+                == f"{directory}: 2 held below it, and nobody waits; {advice}\n"
+            )
+    assert call(sandbox, "why", "/locks").out.startswith("/locks: nobody holds it;")
+    client.counter("/count").add(1)
+    assert call(sandbox, "why", "/count").code == 65
+
+
+def test_a_directory_shows_a_lock_that_may_not_be_read(sandbox):
+    sandbox.observer.create(f"{sandbox.root}/locks")
+    login = ("digest", "app:secret")
+    with zkcoord.connect(sandbox.hosts, auth=login, acl="creator") as holder, holder.mutex("/locks/private"):
+        (lock,) = call(sandbox, "why", "--json", "/locks").json()["locks"]
+    assert (lock["path"], bool(lock["problem"])) == (f"{sandbox.root}/locks/private", True)
+
+
+def test_a_closed_client_is_shown_with_the_line_of_its_guard(client):
+    with client.mutex("/lock"):
+        (contender,) = client.mutex("/lock").inspect()
+    told = answer.parse(b"zkcoord-why 1\nhold\tclosed\t5000\tthread MainThread\tpay.py:12 in transfer\n")
+    text = Report({"/lock": Lock([Holder(contender, told)])}, "").as_text()
+    assert "client closed, guard not released, granted 5" in text
+    assert text.endswith("acquired at pay.py:12 in transfer")
 
 
 def test_a_deadlock_is_named_and_nothing_is_changed(sandbox, client, start):

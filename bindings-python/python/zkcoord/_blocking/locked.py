@@ -11,6 +11,7 @@ from typing import Any, ParamSpec, TypeGuard, TypeVar, cast
 from zkcoord import _arguments
 from zkcoord._arguments import functions, lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
+from zkcoord._interpreter import origin
 from zkcoord._interpreter.bare_guards import acquire_for_block
 from zkcoord._operations.advice import DecoratorAdvice
 from zkcoord.errors import ForkedError
@@ -43,16 +44,20 @@ class Locked(DecoratorAdvice):
         generates = functions.is_generator(fn) or functions.is_generator(inspect.unwrap(fn))
         if self._is_reentrant and functions.is_generator(fn):
             raise _arguments.invalid("fn", fn, _NOT_REENTRANT)
+        definition = origin.definition(fn)
 
         def call(*arguments: _P.args, **keywords: _P.kwargs) -> Any:  # noqa: ANN401 - the result of fn
             lock = self._find_lock(*arguments, **keywords)
             if generates and lock._is_reentrant() and functions.is_generator(fn):
                 raise _arguments.invalid("fn", fn, _NOT_REENTRANT)
             with ExitStack() as held:
+                outer = origin.decorated.set(definition)
                 try:
                     guard: Guard = acquire_for_block(lock.acquire, self._options)
                 except ForkedError as error:
                     raise lock_finder.with_advice(error, _AFTER_FORK) from None
+                finally:
+                    origin.decorated.reset(outer)
                 # A generator shares its consumer's context, so it counts as a block of that code.
                 held.enter_context(guard if generates else guard._start_function(can_stop=False))
                 result = fn(*arguments, **keywords)

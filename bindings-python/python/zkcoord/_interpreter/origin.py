@@ -7,6 +7,7 @@ import os
 import sys
 import threading
 from contextlib import suppress
+from contextvars import ContextVar
 from types import CodeType, FrameType
 
 from zkcoord import _zkcoord
@@ -23,6 +24,9 @@ _texts: dict[tuple[int, int], tuple[CodeType, str | None]] = {}
 
 _fixed_site = ""
 
+# The definition of the function for which `locked` is acquiring a lock. It has no frame yet.
+decorated: ContextVar[str] = ContextVar("decorated", default="")
+
 
 def fix_site(site: str) -> None:
     """Makes ``site`` stand for every place in this process, whose own lines would tell its user nothing."""
@@ -30,8 +34,12 @@ def fix_site(site: str) -> None:
     _fixed_site = site
 
 
-def call_site() -> str:
-    """Returns the nearest frames of the program, such as ``shop/pay.py:12 in transfer < shop/api.py:80 in post``."""
+def call_site(function: str = "") -> str:
+    """Returns the nearest frames of the program, such as ``shop/pay.py:12 in transfer < shop/api.py:80 in post``.
+
+    ``function`` is the :func:`definition` of what will run under the lock. Under a pool, an event loop or a framework,
+    no frame tells that.
+    """
     frame: FrameType | None = sys._getframe(1)
     found: list[str] = []
     while frame and len(found) < _FRAMES:
@@ -40,6 +48,8 @@ def call_site() -> str:
         elif text is None:
             break  # The frames beyond it only show where the loop was started.
         frame = frame.f_back
+    if function := function or decorated.get():
+        found[:1] = [f"{found[0]}, for {function}" if found else function]
     return " < ".join(found)
 
 

@@ -12,7 +12,7 @@ _WAIT = re.compile(r"wait\t(sure|likely)\t([0-9]{1,15})\t([0-9]{0,15})\t(-?[0-9]
 
 
 class BadAnswer(Exception):
-    """The answer cannot be used. The message says why."""
+    """The answer is missing or cannot be used. The message says why."""
 
 
 @dataclass

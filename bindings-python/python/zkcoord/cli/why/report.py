@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import dataclass
 
 from zkcoord.cli import queues
@@ -14,6 +15,7 @@ _FREE = "nobody holds it; `zkcoord ls -r /` lists the locks that are held"
 _STATES = {
     "dropped": "guard dropped",
     "lost": "lost, not released",
+    "closed": "client closed, guard not released",
     "granted": "granted, caller not resumed",
     "acquiring": "held by a multi-mutex that waits",
 }
@@ -49,6 +51,7 @@ class Report:
                 "path": path,
                 "problem": lock.problem,
                 "waiters": len(lock.waiters),
+                "held_below": lock.held_below,
                 "holders": list(map(_holder_json, lock.holders)),
             }
             for path, lock in self.locks.items()
@@ -65,12 +68,17 @@ class Report:
         return f"; one of these calls times out in {seconds(min(left))}, which may end it" if left else ""
 
     def _shown(self, path: str) -> str:
-        is_inside = path.startswith(f"{self.chroot}/")
-        return path.removeprefix(self.chroot) if is_inside else f"{path} (outside the chroot)"
+        is_inside = f"{path}/".startswith(f"{self.chroot}/")
+        return (path.removeprefix(self.chroot) or "/") if is_inside else f"{path} (outside the chroot)"
+
+    def _summary(self, path: str, lock: Lock) -> str:
+        if lock.held_below:
+            listing = f"zkcoord ls -r {shlex.quote(self._shown(path))}"
+            return f"{lock.held_below} held below it, and nobody waits; `{listing}` lists them"
+        return lock.problem or (f"{len(lock.waiters)} waiting" if lock.holders else _FREE)
 
     def _lock_lines(self, path: str, lock: Lock) -> list[str]:
-        summary = lock.problem or (f"{len(lock.waiters)} waiting" if lock.holders else _FREE)
-        lines = [f"{self._shown(path)}: {summary}"]
+        lines = [f"{self._shown(path)}: {self._summary(path, lock)}"]
         for holder in lock.holders:
             identity, answer = holder.contender.identity, holder.answer
             for hold in answer.holds if answer else []:
