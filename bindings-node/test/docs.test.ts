@@ -42,7 +42,7 @@ for (const framework of ['express', 'fastify']) {
   const code = example(`middleware/${framework}_limit.mjs`)
   unix(scenario)(`the HTTP server with a rate limit, in ${framework}`, async ({ hosts }) => {
     // The deadline is not the subject, and a request that misses it would pass uncounted.
-    const file = write(`${framework}.mjs`, code.replace('timeout: 500', 'timeout: 30_000'))
+    const file = write(`${framework}.mjs`, code.replace('timeout: 2_000', 'timeout: 30_000'))
     const servers = [run(file, hosts), run(file, hosts)]
     await eventually(() => servers.every(({ output }) => output().includes('port ')), 'both servers listen')
     const statuses: number[] = []

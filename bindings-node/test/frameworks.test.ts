@@ -148,7 +148,7 @@ for (const framework of ['Express', 'Fastify']) {
 
   unix(scenario)(`${framework} limits the clients of a proxy on a Unix socket`, async ({ hosts }) => {
     const socketPath = `${tmpdir()}/${randomUUID()}`
-    const code = recipe.replace('timeout: 500', 'timeout: 30_000').replace('port: Number', 'path: String')
+    const code = recipe.replace('timeout: 2_000', 'timeout: 30_000').replace('port: Number', 'path: String')
     const { child, ended, output } = run(write(`socket-${framework}.mjs`, code), hosts, { port: socketPath })
     await eventually(() => output() !== '', 'it listens')
     const remaining = []
@@ -167,7 +167,7 @@ for (const framework of ['Express', 'Fastify']) {
   unix(scenario)(
     `${framework} limits every kind of route, by the caller's address or IPv6 network`,
     async (context) => {
-      const code = recipe.replace('timeout: 500', 'timeout: 30_000').replace("app.get('/',", `${ROUTES}$&`)
+      const code = recipe.replace('timeout: 2_000', 'timeout: 30_000').replace("app.get('/',", `${ROUTES}$&`)
       await serve(write(`routes-${framework}.mjs`, code), context, async (address) => {
         for (const [path, caller, status, remaining] of [
           ['/own', '203.0.113.7', 200, '9'],

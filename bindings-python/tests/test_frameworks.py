@@ -63,7 +63,7 @@ def load(
             "charge": AsyncMock(side_effect=lambda order, fence: {"order": order, "fenced": fence > 0}),
         }
         # The deadline of a check is not the subject, and a request that misses it would pass uncounted.
-        exec(recipe("python", mark).replace("check(timeout=0.5)", "check(timeout=30)"), names)
+        exec(recipe("python", mark).replace("check(timeout=2)", "check(timeout=30)"), names)
         return names
 
     yield load

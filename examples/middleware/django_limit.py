@@ -38,7 +38,7 @@ def limit(get_response: View) -> View:
         if address in PROXIES:
             address = request.headers.get("X-Forwarded-For", "").split(",")[-1].strip()
         path = zkcoord.key_path("/limits/api", f"ip-{caller(address)}")
-        decision = client().rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
+        decision = client().rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=2)
         response = get_response(request) if decision else HttpResponse("too many requests", status=429)
         for name, value in decision.headers().items():
             response.setdefault(name, value)  # a view with its own limit keeps its headers

@@ -37,7 +37,7 @@ async def check(request: HTTPConnection) -> Decision:
     if address in PROXIES:
         address = ",".join(request.headers.getlist("X-Forwarded-For")).split(",")[-1].strip()
     path = key_path("/limits/api", f"ip-{caller(address)}")
-    return await client().rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=0.5)
+    return await client().rate_limiter(path, permits=10, per=60, on_unreachable="allow").check(timeout=2)
 
 
 def limit(app: ASGIApp) -> ASGIApp:
