@@ -2,6 +2,7 @@
 
 import configparser
 import io
+import os
 import re
 import shlex
 import shutil
@@ -11,14 +12,13 @@ import threading
 from collections.abc import Callable, Iterator
 from contextlib import closing
 from datetime import UTC, datetime, timedelta
-from functools import partial
 from pathlib import Path
 from types import ModuleType
 from typing import Any
 from unittest.mock import AsyncMock, Mock
 
 import pytest
-from conftest import TIMEOUT, Background, Proxied, Sandbox, eventually
+from conftest import TIMEOUT, Proxied, Sandbox, eventually
 from documents import ROOT, blocks, noted
 from zkcoord import Client, connect, shared_client
 
@@ -165,30 +165,87 @@ def test_celery_runs_a_task_once_though_every_host_has_a_beat(
     assert_is_due_tonight(client)
 
 
-@pytest.mark.parametrize("mark", ["celery", "apscheduler"])
-def test_a_scheduler_waits_for_its_time_but_not_for_another_host(
-    sandbox: Sandbox, client: Client, monkeypatch: pytest.MonkeyPatch, mark: str
-) -> None:
+def test_celery_waits_for_its_time(sandbox: Sandbox, client: Client, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("ZKCOORD_HOSTS", sandbox.hosts)
     monkeypatch.setenv("CELERY_BROKER_URL", "memory://")
     client.once("/jobs/report").run(list)
     # The scheduler calls at once, because its clock is some seconds ahead.
     due = datetime.now(UTC) + timedelta(seconds=6)
     schedule = f"{due.second} {due.minute} {due.hour} * * *"
-    names: dict[str, Any] = {"__name__": mark, "write_report": Mock()}
-    exec(recipe("python", mark).replace(f"0 {HOUR} * * *", schedule), names)
-    call = names["report"]
-    if mark == "apscheduler":
-        (job,) = names["scheduler"].get_jobs()
-        names["scheduler"].shutdown()
-        call = partial(job.func, *job.args, **job.kwargs)
-    call()
+    names: dict[str, Any] = {"__name__": "early", "write_report": Mock()}
+    exec(recipe("python", "celery").replace(f"0 {HOUR} * * *", schedule), names)
+    names["report"]()
     assert names["write_report"].call_count == 1
-    client.once("/jobs/report").trigger()
-    with client.once("/jobs/report", schedule=schedule, tz="UTC").begin():
-        Background(call).finish()
-    assert names["write_report"].call_count == 1
-    (names["client"]() if mark == "celery" else names["client"]).close()
+    names["client"]().close()
+
+
+@pytest.fixture
+def other_host(sandbox: Sandbox) -> Callable[[], None]:
+    """Another host, which is writing the report. The function kills it."""
+    host = sandbox.run_python(f"""
+        job = zkcoord.connect(hosts).once("/jobs/report", schedule="0 {HOUR} * * *", tz="UTC", attempts=3)
+        job.run(lambda: (print("began", flush=True), time.sleep(600)))
+    """)
+    assert host.stdout.readline() == "began\n"
+
+    def kill() -> None:
+        host.kill()
+        sandbox.expire_holder("/jobs/report/lock")
+
+    return kill
+
+
+CELERY_TASKS = """
+app.conf.broker_transport_options = dict(data_folder_in="queue", data_folder_out="queue", polling_interval=0.1)
+def note(text):
+    with open("log", "a") as log: print(text, file=log)
+def write_report():
+    note("report")
+    if os.path.exists("broken"):
+        os.remove("broken")
+        raise OSError
+app.task(name="note")(note)
+"""
+
+
+@pytest.fixture
+def celery_worker(sandbox: Sandbox, programs: Path) -> Iterator[Callable[[str], None]]:
+    """A worker with one process, for which a minute lasts a second. The function sends it tasks."""
+    code = recipe("python", "celery").replace("default_retry_delay=60", "default_retry_delay=1")
+    (programs / "reports.py").write_text(code + CELERY_TASKS)
+    (programs / "queue").mkdir()
+    (programs / "log").touch()
+    settings = {"cwd": programs, "env": {**os.environ, "CELERY_BROKER_URL": "filesystem://"}}
+    arguments = shlex.split("--quiet --app=reports worker --concurrency=1 --without-mingle --without-gossip")
+    worker = sandbox.reaped(subprocess.Popen([sys.executable, "-m", "celery", *arguments], **settings))
+
+    def send(calls: str) -> None:
+        subprocess.run([sys.executable, "-c", f"from reports import *; {calls}"], check=True, **settings)
+
+    yield send
+    worker.terminate()
+    assert worker.wait(TIMEOUT) == 0
+
+
+def test_celery_takes_over_from_a_dead_host_without_filling_its_pool(
+    other_host: Callable[[], None], celery_worker: Callable[[str], None], programs: Path, client: Client
+) -> None:
+    # The last task arrives after Celery's default of three retries.
+    celery_worker("report.delay(); report.delay(); app.send_task('note', ['other task'], countdown=6)")
+    log = programs / "log"
+    assert eventually(lambda: log.read_text() == "other task\n")
+    other_host()
+    assert eventually(lambda: client.once("/jobs/report").status().last_success is not None)
+    assert log.read_text() == "other task\nreport\n"
+
+
+def test_celery_retries_a_failed_run(
+    celery_worker: Callable[[str], None], programs: Path, client: Client
+) -> None:
+    (programs / "broken").touch()
+    celery_worker("report.delay()")
+    assert eventually(lambda: client.once("/jobs/report").status().last_success is not None)
+    assert (programs / "log").read_text() == "report\n" * 2
 
 
 def test_celery_closes_the_client_of_a_child(load: Callable[[str], dict[str, Any]], client: Client) -> None:
@@ -196,13 +253,6 @@ def test_celery_closes_the_client_of_a_child(load: Callable[[str], dict[str, Any
     names["client"]().striped_counter("/tasks", flush_interval=3600).add(3)
     names["worker_process_shutdown"].send(sender=None, pid=1, exitcode=0)
     assert client.striped_counter("/tasks").sum() == 3
-
-
-def test_celery_retries_a_failed_run(load: Callable[[str], dict[str, Any]]) -> None:
-    names = load("celery")
-    names["write_report"] = Mock(side_effect=[OSError, None])
-    assert names["report"].apply().successful()
-    assert names["write_report"].call_count == 2
 
 
 @pytest.mark.usefixtures("programs")
@@ -230,6 +280,36 @@ def test_apscheduler_runs_a_job_in_one_process(
         names["client"].close()
     assert written == ["report"]
     assert_is_due_tonight(client)
+
+
+def apscheduler_replica(sandbox: Sandbox) -> subprocess.Popen[str]:
+    """Starts a replica for which a minute lasts a second, and waits until it has asked. It ends with its input."""
+    code = recipe("python", "apscheduler").replace('minute="*"', 'second="*"')
+    replica = sandbox.run_python(f"""
+        from datetime import UTC, datetime
+        from apscheduler.events import EVENT_JOB_EXECUTED
+        os.environ["ZKCOORD_HOSTS"], asked = hosts, threading.Event()
+        def write_report(): print("report", flush=True)
+        exec({code!r})
+        scheduler.add_listener(lambda _: asked.set(), EVENT_JOB_EXECUTED)
+        scheduler.get_jobs()[0].modify(next_run_time=datetime.now(UTC), misfire_grace_time=30)
+        asked.wait()
+        print("asked", flush=True)
+        sys.stdin.read()
+        scheduler.shutdown(wait=False)
+    """)
+    assert replica.stdout.readline() == "asked\n"
+    return replica
+
+
+def test_apscheduler_takes_over_from_a_dead_host_without_blocking_an_exit(
+    other_host: Callable[[], None], sandbox: Sandbox, client: Client
+) -> None:
+    stopped, *others = (apscheduler_replica(sandbox) for _ in range(3))
+    assert (stopped.communicate(timeout=TIMEOUT)[0], stopped.returncode) == ("", 0)
+    other_host()
+    assert eventually(lambda: client.once("/jobs/report").status().last_success is not None)
+    assert "".join(each.communicate(timeout=TIMEOUT)[0] for each in others) == "report\n"
 
 
 def test_celery_beat_runs_on_one_host(sandbox: Sandbox, client: Client, programs: Path) -> None:
