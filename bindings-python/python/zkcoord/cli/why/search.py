@@ -206,7 +206,7 @@ class _Search:
         except (BadAnswer, ZkcoordError) as error:
             holder.problem = str(error)
         else:
-            for path in [wait.path for hold in holder.answer.holds for wait in hold.waits]:
+            for path in [each.path for hold in holder.answer.holds for each in hold.waits]:
                 if path not in self._visited and path not in self._locks:
                     self._visited.add(path)
                     read = partial(_read_or_explain, self._client, path, self._timeout)
