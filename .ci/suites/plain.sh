@@ -39,7 +39,13 @@ is_refused() {
 }
 
 from_git() (
-    project git "$(readme_block '[dependencies]')" 'smol = "2"' 'zookeeper-client = "0.11"' && takes_a_lock
+    project git "$(readme_block '[dependencies]')" 'smol = "2"' && cargo add --quiet zookeeper-client && takes_a_lock
+)
+
+# resolves_beside DEPENDENCY: adds the user's own zookeeper-client. Without a version, `cargo add` requires the latest release.
+resolves_beside() (
+    project "beside-$1" '[dependencies]' "zkcoord = { path = \"$root/core\" }" && rm Cargo.lock &&
+        cargo add --quiet "$1" && cargo generate-lockfile --quiet
 )
 
 # Also without TLS, and with a folder for the sources that has not the usual name.
@@ -90,6 +96,8 @@ build
 nextest $folder
 count "a vendor folder for each source, as under Nix" finds_sources all/source-git-0/zkcoord-zookeeper all/source-registry-0 /nowhere
 count "a relative CARGO_HOME" finds_sources cache/git/checkouts/zkcoord/1/core/zookeeper cache/registry/src/index cache
+count "beside the latest zookeeper-client" resolves_beside zookeeper-client
+count "beside the oldest zookeeper-client that is accepted" resolves_beside zookeeper-client@=0.11.2
 
 if is_full; then
     check cargo clippy --locked --manifest-path $manifest --all-targets --quiet -- -D warnings

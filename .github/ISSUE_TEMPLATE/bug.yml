@@ -17,7 +17,7 @@ body:
     attributes:
       label: Versions
       description: zkcoord (version or commit), ZooKeeper, operating system, and the compiler or interpreter
-      placeholder: zkcoord 0.3.0, ZooKeeper 3.8.4, Debian 12, Python 3.11
+      placeholder: zkcoord 0.4.0, ZooKeeper 3.8.4, Debian 12, Python 3.11
     validations:
       required: true
   - type: input
