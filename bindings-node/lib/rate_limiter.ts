@@ -60,7 +60,7 @@ export interface Decision {
   readonly resetAfter: number
   /** The interval of the limit in force, in milliseconds. */
   readonly per: number
-  /** `true` if no server responded, so `onUnreachable` decided. The numbers are then only a guess. */
+  /** `true` if no server responded, so `onUnreachable` decided, or if the call timed out. The numbers then mean nothing. */
   readonly degraded: boolean
   /**
    * Returns `RateLimit-Limit`, `RateLimit-Remaining`, `RateLimit-Reset` and, if refused, `Retry-After`. Times are rounded up to

@@ -55,7 +55,7 @@ public:
     /** Returns whether the permits were granted, or for a peek whether they would have been. */
     bool allowed() const noexcept { return zkcoord_decision_allowed(capi()); }
 
-    /** Returns whether no server responded, so `on_unreachable` decided. The numbers are then only a guess. */
+    /** Returns whether no server responded, so `on_unreachable` decided, or the call timed out. The numbers then mean nothing. */
     bool degraded() const noexcept { return zkcoord_decision_degraded(capi()); }
 
     /** Returns the permits of each period of the limit in force, which may be another client's. */

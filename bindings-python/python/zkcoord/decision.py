@@ -19,7 +19,8 @@ class Decision:
         retry_after: The seconds after which the permits are free if nobody else takes them. 0 if the call was allowed.
         reset_after: The seconds after which all permits are free if nobody takes any.
         per: The period of the limit in force, in seconds.
-        degraded: ``True`` if no server responded, so ``on_unreachable`` decided. The numbers are then only a guess.
+        degraded: ``True`` if no server responded, so ``on_unreachable`` decided, or if the call timed out. The
+            numbers then mean nothing.
 
     Example::
 

@@ -124,12 +124,22 @@ impl OnUnreachable {
 
 /// Counts a call that was answered without a server, and warns unless there was a warning lately.
 pub(super) fn note_degraded(instruments: &Instruments, node: &str, allowed: bool) {
+    note(instruments, node, allowed, "no server responded, so on_unreachable decided a call");
+}
+
+/// Like [`note_degraded`], for a try that has timed out although a server is answering.
+pub(super) fn note_undecided(instruments: &Instruments, node: &str) {
+    let why = "a call was refused because it timed out, although permits may be free; raise its timeout";
+    note(instruments, node, false, why);
+}
+
+fn note(instruments: &Instruments, node: &str, allowed: bool, why: &str) {
     let total = instruments.count_degraded();
     let mut warned = instruments.warned.lock();
     if warned.is_none_or(|warned| warned.elapsed() >= WARNING_INTERVAL) {
         *warned = Some(Instant::now());
         drop(warned);
-        tracing::warn!(node, allowed, total, "no server responded, so on_unreachable decided a call");
+        tracing::warn!(node, allowed, total, "{why}");
     }
 }
 

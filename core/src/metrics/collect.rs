@@ -42,7 +42,7 @@ const DESCRIPTORS: [MetricDescriptor; 14] = [
     ("zkcoord.limit.decisions", "zkcoord_limit_decisions_total", Counter, "{decision}",
         "Decisions of rate limiters and miss guards."),
     ("zkcoord.limit.degraded", "zkcoord_limit_degraded_total", Counter, "{decision}",
-        "Decisions that on_unreachable made because no server responded."),
+        "Decisions that were made because no server responded, or because the call timed out."),
     ("zkcoord.job.runs", "zkcoord_job_runs_total", Counter, "{run}",
         "Turns of jobs that run once."),
     ("zkcoord.session.state", "zkcoord_session_state", Gauge, "{client}",

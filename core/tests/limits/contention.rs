@@ -60,7 +60,7 @@ fn a_limiter_refuses_the_call_whatever_it_does_in_an_outage() {
                     (limiter().check(1), limiter().try_acquire(1), limiter().acquire(1));
                 scope.spawn(|| {
                     let decision = check.timeout(PATIENCE).wait().unwrap();
-                    assert!(!decision.allowed && !decision.degraded, "{decision:?}");
+                    assert!(!decision.allowed && decision.degraded, "{decision:?}");
                     assert!(
                         (Duration::from_nanos(1)..=Duration::from_secs(1)).contains(&decision.retry_after)
                     );
@@ -74,6 +74,9 @@ fn a_limiter_refuses_the_call_whatever_it_does_in_an_outage() {
             }
         });
     });
+    let metrics = client.metrics().unwrap().metrics;
+    let degraded = metrics.iter().filter(|metric| metric.name == "zkcoord.limit.degraded");
+    assert_eq!(degraded.flat_map(|metric| &metric.series).map(|series| series.value).sum::<u64>(), 6);
 }
 
 #[test]

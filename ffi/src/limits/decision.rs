@@ -33,7 +33,7 @@ pub extern "C" fn zkcoord_decision_allowed(decision: Option<&zkcoord_decision>) 
     decision.is_some_and(|decision| decision.0.allowed)
 }
 
-/// Returns whether no server responded, so `on_unreachable` decided. The numbers are then only a guess.
+/// Returns whether no server responded, so `on_unreachable` decided, or the call timed out. The numbers then mean nothing.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_decision_degraded(decision: Option<&zkcoord_decision>) -> bool {
     decision.is_some_and(|decision| decision.0.degraded)

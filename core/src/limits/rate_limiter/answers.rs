@@ -1,5 +1,6 @@
 //! Waits for the results of a limiter's calls, and applies their deadlines. A call that times out while a server is answering is
-//! refused, because contention must not lift the limit. Otherwise it gets an error that `on_unreachable` may replace.
+//! refused, because contention must not lift the limit. Otherwise it gets an error that `on_unreachable` may replace. Either way a try
+//! that times out is *degraded*, because it has not learned whether permits are free.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,6 +23,7 @@ pub(super) fn peek(
     call: Call,
     deadline: Deadline,
     choice: OnUnreachable,
+    refusal: impl FnOnce() -> Result<Decision> + Send + 'static,
 ) -> Result<Answer<Decision>> {
     context.check_open()?;
     if let Some(decision) = driver.peek(context, call)? {
@@ -29,21 +31,17 @@ pub(super) fn peek(
     }
     choice.check_reachable(context)?;
     let (seen, given) = (driver.read(context, call.limit)?, context.clone());
-    let refusal = {
-        let driver = driver.clone();
-        move |context: &Context| Ok(driver.decision(context, call.permits, false))
-    };
     let decision = then(context, seen, move |seen| match seen {
         // Report `CONNECTION_LOST` instead of `INDETERMINATE`. A peek acquires no permits and writes only to renew this client's
         // offered limit, so the caller need not care whether the write was applied.
         Err(error) if error.code() == ErrorCode::Indeterminate => given.check_open().and(Err(no_server())),
         seen => Ok(driver.peek_at(&given, call.permits, seen?)),
     });
-    Ok(bound_single_try(context.clone(), deadline, choice, decision, refusal))
+    Ok(bound_single_try(context.clone(), deadline, choice, decision, |_| refusal()))
 }
 
-/// Asks for permits without waiting for them to become free. `caller` decides the form of the answer, and `refusal` converts a
-/// decision to that form.
+/// Asks for permits without waiting for them to become free. `caller` decides the form of the answer, and `refusal` gives the
+/// answer of a call that loses to other clients until its timeout.
 pub(super) fn try_acquire<T: Send + 'static>(
     driver: Arc<Driver>,
     context: Arc<Context>,
@@ -51,14 +49,13 @@ pub(super) fn try_acquire<T: Send + 'static>(
     deadline: Deadline,
     choice: OnUnreachable,
     caller: impl FnOnce(oneshot::Sender<Result<T>>) -> Caller,
-    refusal: fn(Decision) -> T,
+    refusal: impl FnOnce() -> Result<T> + Send + 'static,
 ) -> Result<Answer<T>> {
     let (answer, verdict) = oneshot::channel();
     if !driver.enter(&context, call, WaitLimit::None, choice, caller(answer))? {
         return Ok(verdict.into());
     }
-    let refusal = move |context: &Context| Ok(refusal(driver.decision(context, call.permits, false)));
-    Ok(bound_single_try(context, deadline, choice, verdict.into(), refusal))
+    Ok(bound_single_try(context, deadline, choice, verdict.into(), |_| refusal()))
 }
 
 /// Returns the answer to a call that tries once. If there is none in time, returns the `refusal`, or an error if no server is

@@ -40,7 +40,9 @@ pub struct Decision {
     pub retry_after: Duration,
     /// The time after which all permits are free if no caller takes any.
     pub reset_after: Duration,
-    /// No server responded, so [`on_unreachable`](crate::RateLimiter::on_unreachable) decided. The numbers are then only a guess.
+    /// The call has not learned whether permits are free. Either no server responded in time, so that
+    /// [`on_unreachable`](crate::RateLimiter::on_unreachable) decided, or it lost to other clients' writes until its timeout, and was
+    /// refused. `remaining` and `reset_after` then mean nothing.
     pub degraded: bool,
 }
 

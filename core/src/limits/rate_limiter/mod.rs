@@ -47,7 +47,7 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 
-use super::on_unreachable::{OnUnreachable, note_degraded};
+use super::on_unreachable::{OnUnreachable, note_degraded, note_undecided};
 use crate::context::{Context, SharedContext};
 use crate::error::{Error, ErrorCode, Result};
 use crate::metrics::{Instruments, Kind, labels};
@@ -199,9 +199,9 @@ impl RateLimiter {
     /// # Ok(()) }
     /// ```
     pub fn try_acquire(&self, permits: u64) -> Op<bool> {
-        let choice = self.on_unreachable;
+        let (choice, refusal) = (self.on_unreachable, self.undecided(Ok));
         self.limit(permits, Ok, move |driver, context, deadline, call| {
-            try_acquire(driver, context, call, deadline, choice, Caller::Trying, |_| false)
+            try_acquire(driver, context, call, deadline, choice, Caller::Trying, refusal)
         })
         .counted(&self.instruments, |counts, outcome| {
             counts.count_decision(labels::Decision::of(outcome, |allowed| *allowed));
@@ -225,10 +225,10 @@ impl RateLimiter {
     /// # Ok(()) }
     /// ```
     pub fn check(&self, permits: u64) -> Op<Decision> {
-        let choice = self.on_unreachable;
+        let (choice, refusal) = (self.on_unreachable, self.undecided(self.fallback_decision()));
         self.limit(permits, self.fallback_decision(), move |driver, context, deadline, call| {
             let caller = |answer| Caller::Checking { answer, permits };
-            try_acquire(driver, context, call, deadline, choice, caller, |refusal| refusal)
+            try_acquire(driver, context, call, deadline, choice, caller, refusal)
         })
         .counted(&self.instruments, |counts, outcome| {
             counts.count_decision(labels::Decision::of(outcome, |it| it.allowed));
@@ -251,9 +251,10 @@ impl RateLimiter {
     /// # Ok(()) }
     /// ```
     pub fn peek(&self, permits: u64) -> Op<Decision> {
-        let (choice, undecided) = (self.on_unreachable, self.degraded(self.fallback_decision()));
+        let (choice, otherwise) = (self.on_unreachable, self.degraded(self.fallback_decision()));
+        let refusal = self.undecided(self.fallback_decision());
         self.start(permits, move |driver, context, deadline, call| {
-            choice.apply(&context, peek(driver, &context, call, deadline, choice), undecided)
+            choice.apply(&context, peek(driver, &context, call, deadline, choice, refusal), otherwise)
         })
     }
 
@@ -360,6 +361,15 @@ impl RateLimiter {
         move |allowed| {
             subject.inspect(|(instruments, path)| note_degraded(instruments, path.as_str(), allowed));
             answer(allowed)
+        }
+    }
+
+    /// Returns a function that refuses a try which has timed out at a responsive server, and counts it as degraded.
+    fn undecided<T, F: FnOnce(bool) -> T>(&self, answer: F) -> impl FnOnce() -> T + use<T, F> {
+        let subject = self.parts.as_ref().ok().map(|(path, _)| (self.instruments.clone(), path.clone()));
+        move || {
+            subject.inspect(|(instruments, path)| note_undecided(instruments, path.as_str()));
+            answer(false)
         }
     }
 

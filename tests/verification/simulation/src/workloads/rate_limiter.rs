@@ -215,11 +215,11 @@ impl RateLimiters {
             "{decision:?}"
         );
         let chosen = if decision.allowed { OnUnreachable::Allow } else { OnUnreachable::Deny };
-        check!(DecisionIsConsistent, !decision.degraded || choice == chosen, "{decision:?} with {choice:?}");
-        // A decision that was made without a server names the limit of its client. So does a refusal at the call's timeout,
-        // if the client has not read the node yet.
         let has_timed_out = !decision.allowed && deadline.is_some_and(|deadline| world::now() >= deadline);
-        let limits = if decision.degraded || has_timed_out {
+        let is_explained = !decision.degraded || choice == chosen || has_timed_out;
+        check!(DecisionIsConsistent, is_explained, "{decision:?} with {choice:?}");
+        // A degraded decision names the limit of its client.
+        let limits = if decision.degraded {
             self.limits.clone()
         } else {
             self.given.lock().in_force(began.time, world::now())
