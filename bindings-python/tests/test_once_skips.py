@@ -115,6 +115,15 @@ def test_a_turn_that_is_never_entered_warns(sandbox: Sandbox, work: str, warns: 
     assert errors.count("has ended without a report") == errors.count("job=/invoices/key=12") == warns, errors
 
 
+def test_a_turn_that_counts_from_its_start_needs_no_report(sandbox: Sandbox, client: Client) -> None:
+    program = """
+        with zkcoord.connect(hosts) as client:
+            client.once("/invoices", key="12", on="start").begin().guard.release()
+    """
+    assert sandbox.run_python(program).communicate(timeout=TIMEOUT) == ("", "")
+    assert client.once("/invoices", key="12", on="start").begin(TIMEOUT).why == "done"
+
+
 def test_the_exit_logs_a_warning_that_is_queued_behind_a_slow_handler(sandbox: Sandbox) -> None:
     program = """
         import logging, time

@@ -270,8 +270,8 @@ public:
      * Asks for the turn to run the job. While another client runs it, this stands by, to take over if that client fails: for
      * the timeout, or without one until the next run is due. A timeout of 0 skips a job that is running.
      *
-     * Without a timeout, at most eight calls stand by for one run of a recurring job, and take over 10 s after a failure.
-     * Closing the client ends any standby for a recurring job with a skip.
+     * Without a timeout, a call skips a recurring job if eight others have stood by for its run for 30 s. A standby takes over 10 s
+     * after a failure. Closing the client ends any standby for a recurring job with a skip.
      *
      * Throws Status::timeout if the servers do not answer in time, or without a timeout Status::connection_lost if none answers
      * for the connect timeout. Throws Status::bad_data if the job's record was written by another program.

@@ -168,8 +168,8 @@ impl Once {
     /// [`SkipReason::BackingOff`] if that would outlast the [timeout](Op::timeout), or without one the time until the next run is due.
     /// With a timeout of 0 it skips at once, and so does a call without a timeout after [`leave`](Once::leave).
     ///
-    /// Without a timeout, at most eight calls stand by for one run of a recurring job, or `attempts` if that is more, and further calls
-    /// skip it. Such a standby takes over 10 s after a failure unless `attempts` sets the back-off, and at once after a planned stop.
+    /// Without a timeout, a call skips a recurring job if eight others, or `attempts` if that is more, have stood by for its run for
+    /// 30 s. Such a standby takes over 10 s after a failure unless `attempts` sets the back-off, and at once after a planned stop.
     /// Closing the client ends any standby for a recurring job with a skip.
     ///
     /// A call shortly before a time of the [schedule](Once::schedule) waits for that time, because the clock of its host may be ahead:
@@ -248,12 +248,14 @@ impl Once {
                     answer
                 }
             };
-            let acquirer = Acquirer::current();
+            let (acquirer, needs_report) = (Acquirer::current(), self.counted != Counted::Start);
             let asking = Op::new(&runtime, turn).observed(move |outcome, _| {
                 if let Ok(Ok(run)) = outcome {
                     run.deliver();
                     run.guard().set_acquirer(Some(acquirer));
-                    run.expect_report();
+                    if needs_report {
+                        run.expect_report();
+                    }
                 }
             });
             // Count only errors here. A run that starts is counted when it ends, and a skip was counted above.

@@ -1,5 +1,6 @@
 //! The requests of a call that waits in the queue of a job's mutex (`standby.rs`).
 
+use std::ops::Range;
 use std::sync::Arc;
 
 use super::nodes::{Nodes, none_if_missing};
@@ -10,12 +11,6 @@ use crate::session::{BatchedLink, Fault, Refusal, Watch};
 
 /// How many nodes of waiters are read in one request.
 const BATCH_SIZE: usize = 8;
-
-/// The numbers of waiters for a job's mutex that have queued before a certain time, and since then.
-pub(super) struct Waiters {
-    pub(super) earlier: usize,
-    pub(super) later: usize,
-}
 
 impl Nodes {
     /// Reads the record, and watches for its next change.
@@ -34,27 +29,29 @@ impl Nodes {
         Ok((self.decode(entry.as_ref())?, watch))
     }
 
-    /// Counts the waiters that have queued before `time`, and the others. One that has just left may count as earlier.
-    pub(super) async fn waiters(&self, time: i64) -> Result<Waiters> {
+    /// Returns whether at least `number` waiters have queued within `times`.
+    pub(super) async fn has_waiters(&self, number: usize, times: &Range<i64>) -> Result<bool> {
         let count = |link: Arc<BatchedLink>| async move {
             let names = none_if_missing(link.children(self.lock.as_str()).await)?.unwrap_or_default();
             let mut queue: Vec<_> = names.iter().filter_map(|name| ContenderName::parse(name)).collect();
             queue.sort_by_key(|contender| contender.sequence);
             let waiters: Vec<_> = queue.iter().skip(1).map(|waiter| self.lock.child(waiter.name)).collect();
-            let mut earlier = 0;
-            // Read only up to the first later waiter, because a whole fleet may be counting at once.
+            let mut found = 0;
+            // Read only as far as necessary, because a whole fleet may be counting at once.
             for batch in waiters.chunks(BATCH_SIZE) {
                 for entry in link.get_all(&batch.iter().map(String::as_str).collect::<Vec<_>>()).await? {
                     match entry {
-                        Ok(entry) if entry.ctime >= time => {
-                            return Ok(Waiters { earlier, later: waiters.len() - earlier });
-                        }
-                        Ok(_) | Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => earlier += 1,
+                        Ok(entry) if entry.ctime >= times.end => return Ok(false),
+                        Ok(entry) => found += usize::from(entry.ctime >= times.start),
+                        Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => {}
                         Err(fault) => return Err(fault),
+                    }
+                    if found == number {
+                        return Ok(true);
                     }
                 }
             }
-            Ok(Waiters { earlier, later: 0 })
+            Ok(false)
         };
         self.request("reading", count).await
     }

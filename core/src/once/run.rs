@@ -32,7 +32,7 @@ use crate::work::running::{Kind, Registration, Running};
 /// The turn to run a job. While it lasts, no other client runs the job.
 ///
 /// Dropping it without [`succeed`](OnceRun::succeed) means that the run has failed: the next client that asks runs the job again, unless
-/// a run counts [from its start](super::Counted::Start). If the turn was not [started](OnceRun::start) either, that logs a warning.
+/// a run counts [from its start](super::Counted::Start). A failed turn that was not [started](OnceRun::start) logs a warning.
 ///
 /// # Examples
 /// ```no_run

@@ -118,15 +118,12 @@ impl Once {
     async fn run_on_schedule(&self, dispatcher: &Dispatcher) -> Result<Infallible> {
         let ((nodes, mut policy), mut backoff) = (self.nodes()?, Backoff::default());
         policy.serving_since = Some(Instant::now());
-        let (mut watch, mut is_first) = (JobWatch::new(nodes.clone()), true);
+        let mut watch = JobWatch::new(nodes.clone());
         loop {
             let watched = watch.renew().await;
             let mut call = Call::new(self, nodes.clone(), policy, Deadline::Never);
             let turn = match watched {
-                Ok(()) => {
-                    call.starts_loop = std::mem::take(&mut is_first);
-                    call.turn().await
-                }
+                Ok(()) => call.turn().await,
                 Err(error) => Err(error),
             };
             let (soon, next) = (Instant::now() + Backoff::MIN, call.next_call());

@@ -1,7 +1,8 @@
 //! Waits for another client's run of a job, in order to take over if that run fails: step 2 of `begin.rs`.
 //!
 //! 1. Queue for the job's mutex. Without a timeout, a call for a recurring job needs one of the *places* of its run, and skips the
-//!    job if all are taken. Otherwise a scheduler that polls would use up the processes and connections of its host.
+//!    job if all are taken. Otherwise a scheduler that polls would use up the processes and connections of its host. A standby takes a
+//!    place only after a while, or the workers of one host could take them all, and the run would be lost with that host.
 //! 2. While another client is ahead, watch the record, and leave the queue once the job is done. So all standbys learn that
 //!    together, and not one after another through the mutex.
 //! 3. Without a timeout, leave the queue when the next run is due, or after `leave`. With or without one, a close ends the standby
@@ -34,6 +35,9 @@ use crate::work::running::Running;
 /// The number of places for one run, unless the job has more attempts. One would not do, because a rolling deploy can stop that
 /// standby just before it stops the run.
 const PLACES: usize = 8;
+
+/// The milliseconds after which a standby takes a place. The calls of a fleet for one scheduled time come within it.
+const PLACE_TAKEN_AFTER: i64 = 30_000;
 
 /// What a call remembers about its wait.
 #[derive(Default)]
@@ -109,24 +113,20 @@ impl Call {
             return self.queue(usize::MAX).await;
         }
         let places = PLACES.max(self.policy.attempts.unwrap_or(0) as usize);
+        match self.queue(places - 1).await {
+            // The call has no deadline, so the queue was too long.
+            Err(error) if error.code() == ErrorCode::Timeout => {}
+            waited => return waited,
+        }
+        let asked = match self.asked_at {
+            Some(asked) => asked,
+            None => self.nodes.time().await?.unwrap_or_default(),
+        };
         // Don't count the waiters for earlier runs, which will not start this one. They exist if a run outlasts its period.
-        let last = self.standby.last.as_ref();
-        let start = self.asked_at.and_then(|asked| self.policy.rule.period_start(last, asked));
-        let start = start.unwrap_or(i64::MIN);
-        let may_overrun = last.is_some_and(|last| last.progress != Progress::Done && last.began < start);
-        let mut earlier = if may_overrun { self.nodes.waiters(start).await?.earlier } else { 0 };
-        loop {
-            match self.queue((places - 1).saturating_add(earlier)).await {
-                // The call has no deadline, so the queue was too long.
-                Err(error) if error.code() == ErrorCode::Timeout => {}
-                waited => return waited,
-            }
-            // Count again, because such a run may have just ended, while its waiters are still leaving.
-            let waiters = self.nodes.waiters(start).await?;
-            if waiters.earlier <= earlier && waiters.later >= places {
-                return Ok(Waited::Busy);
-            }
-            earlier = waiters.earlier;
+        let start = self.policy.rule.period_start(self.standby.last.as_ref(), asked).unwrap_or(i64::MIN);
+        match self.nodes.has_waiters(places, &(start..asked - PLACE_TAKEN_AFTER)).await? {
+            true => Ok(Waited::Busy),
+            false => self.queue(usize::MAX).await,
         }
     }
 

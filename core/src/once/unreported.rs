@@ -1,7 +1,7 @@
 //! Warns of a turn that ends although its caller has neither started it nor reported its end.
 //!
 //! Such a run counts as failed, so every host repeats it. That is right if the work was not done, and the client cannot know. But a
-//! caller that has only forgotten the report would never find out.
+//! caller that has only forgotten the report would never find out. A run that counts from its start needs no report.
 
 use std::sync::Arc;
 

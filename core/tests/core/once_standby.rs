@@ -10,6 +10,7 @@ use zkcoord_testkit::{Frame, Op as Request, eventually};
 
 const HOUR: Duration = Duration::from_secs(3600);
 const BACKOFF: Duration = Duration::from_secs(10);
+const PLACE_TAKEN_AFTER: Duration = Duration::from_secs(30);
 
 type Call = Op<Result<OnceRun, Skip>>;
 
@@ -21,91 +22,96 @@ fn fail(run: OnceRun) {
     run.guard().release().timeout(TIMEOUT).wait().unwrap();
 }
 
-/// Starts `count` calls without a timeout, waits until all but `places` of them have been skipped, and returns the others.
-fn fill_places(job: &Once, count: usize, places: usize) -> Vec<Call> {
-    let mut calls = started((0..count).map(|_| job.begin()));
-    assert!(eventually(TIMEOUT, || {
-        calls.retain_mut(|call| call.wait_for(Duration::ZERO).map(|it| it.unwrap().unwrap_err()).is_none());
-        calls.len() <= places
-    }));
-    assert!(is_waiting(&mut calls[0]));
+/// Starts `count` calls without a timeout, and checks that all of them join the queue of the job's mutex.
+fn stand_by(sandbox: &Sandbox, job: &Once, count: usize) -> Vec<Call> {
+    let lock = format!("{}/lock", job.path().unwrap());
+    let (before, mut calls) = (sandbox.children(&lock).len(), started((0..count).map(|_| job.begin())));
+    sandbox.await_children(&lock, before + count);
+    assert!(is_waiting(&mut calls[count - 1]));
     assert!(calls.iter_mut().all(|call| call.wait_for(Duration::ZERO).is_none()));
-    assert_eq!(calls.len(), places);
     calls
 }
 
 #[test]
-fn eight_calls_stand_by_for_a_recurring_job_or_one_for_each_attempt() {
+fn all_calls_that_come_together_stand_by_and_one_takes_over() {
     let sandbox = Sandbox::new();
-    let client = sandbox.client();
-    for (job, places) in [
-        (client.once("/every").every(HOUR), 8),
-        (client.once("/schedule").schedule("0 0 29 2 *").attempts(2), 8),
-        (client.once("/attempts").every(HOUR).attempts(11), 11),
-        (client.once("/keyed").key("v2"), 14),
-    ] {
-        let running = run(&job);
-        let mut calls = fill_places(&job, 14, places);
-        calls.extend(started([job.begin().timeout(TIMEOUT)]));
-        sandbox.await_children(&format!("{}/lock", job.path().unwrap()), places + 2);
-        running.succeed().timeout(TIMEOUT).wait().unwrap();
-        assert!(calls.iter_mut().all(|call| why(call) == SkipReason::Done));
-    }
+    let [first, second] = ["a", "b"].map(|name| connect(&sandbox, name));
+    let [dying, healthy] = [&first, &second].map(|client| client.once("/job").every(HOUR));
+    let running = run(&dying);
+    let same_host = stand_by(&sandbox, &dying, 15);
+    let mut calls = stand_by(&sandbox, &healthy, 16);
+    drop(same_host);
+    sandbox.await_children("/job/lock", 17);
+    fail(running);
+    let mut second_run = None;
+    assert!(eventually(BACKOFF + TIMEOUT, || {
+        calls.retain_mut(|call| {
+            let turn = call.wait_for(Duration::ZERO);
+            turn.map(|turn| assert!(second_run.replace(turn.unwrap().unwrap()).is_none())).is_none()
+        });
+        second_run.is_some()
+    }));
+    second_run.unwrap().succeed().timeout(TIMEOUT).wait().unwrap();
+    assert!(calls.len() == 15 && calls.iter_mut().all(|call| why(call) == SkipReason::Done));
 }
 
+/// All cases share one wait for the places to be taken.
 #[test]
-fn a_call_that_loses_its_connection_while_it_counts_the_standbys_gets_no_extra_place() {
+fn a_call_is_skipped_once_eight_or_one_for_each_attempt_have_stood_by_for_a_while() {
     let sandbox = Sandbox::new();
-    let job = sandbox.client().once("/job").every(HOUR);
-    let _running = run(&job);
-    let _standbys = fill_places(&job, 8, 8);
-    sandbox.await_children("/job/lock", 9);
+    let client = sandbox.client();
+    let jobs = [
+        (client.once("/every").every(HOUR), 8, true),
+        (client.once("/seven").every(HOUR), 7, false),
+        (client.once("/schedule").schedule("0 0 29 2 *").attempts(2), 8, true),
+        (client.once("/attempts").every(HOUR).attempts(11), 11, true),
+        (client.once("/ten").every(HOUR).attempts(11), 10, false),
+    ];
+    let waiting = jobs.each_ref().map(|(job, count, _)| (run(job), stand_by(&sandbox, job, *count)));
+    let overrun = client.once("/overrun").every(HOUR);
+    let _overrunning = (run(&overrun), stand_by(&sandbox, &overrun, 8));
+    let failed = client.once("/failed").every(HOUR).attempts(5);
+    for _ in 0..3 {
+        fail(run(&failed));
+        failed.trigger().wait().unwrap();
+    }
+    fail(run(&failed));
+    // The back-off is 80 s. The first call has the mutex, and is the one that will run the job.
+    let (mut first, _others) = (stand_by(&sandbox, &failed, 1), stand_by(&sandbox, &failed, 8));
+    std::thread::sleep(PLACE_TAKEN_AFTER + Duration::from_secs(1));
+
+    // For this period, the standbys have come during the last run, and the next has just begun.
+    let since = overrun.begin().timeout(Duration::ZERO).wait().unwrap().unwrap_err().since;
+    stand_by(&sandbox, &client.once("/overrun").every(since.elapsed().unwrap()), 1);
+
+    assert_eq!(why(&mut failed.begin()), SkipReason::BackingOff);
+    assert!(!failed.status().wait().unwrap().running);
+    failed.trigger().wait().unwrap();
+    assert!(first[0].wait_for(BACKOFF).unwrap().unwrap().is_ok());
+
+    // A call that loses its connection while it counts gets no extra place. A client sends its first multi-read only after a
+    // dozen single reads.
     let proxy = sandbox.proxy();
     proxy.hide_operation(code::MULTI_READ);
-    let late = sandbox.client_through(&proxy).once("/job").every(HOUR);
-    // A client sends its first multi-read only after a dozen single reads.
+    let late = sandbox.client_through(&proxy).once("/every").every(HOUR);
     for _ in 0..2 {
         assert_eq!(why(&mut late.begin()), SkipReason::Running);
     }
     assert!(proxy.frames().iter().any(|frame| frame.code == code::MULTI_READ));
-}
 
-#[test]
-fn calls_for_a_later_period_have_places_of_their_own() {
-    let sandbox = Sandbox::new();
-    let job = sandbox.client().once("/job").every(HOUR);
-    let overrunning = run(&job);
-    let mut earlier = started((0..20).map(|_| job.begin().timeout(2 * TIMEOUT)));
-    sandbox.await_children("/job/lock", 21);
-    // For this period, the waiters above have come during the last run, and the next has just begun.
-    let since = job.begin().timeout(Duration::ZERO).wait().unwrap().unwrap_err().since;
-    let period = 4 * since.elapsed().unwrap().max(Duration::from_secs(2));
-    std::thread::sleep(period * 3 / 4);
-    let mut later = fill_places(&sandbox.client().once("/job").every(period), 12, 8);
-    overrunning.succeed().timeout(TIMEOUT).wait().unwrap();
-    assert!(earlier.iter_mut().all(|call| why(call) == SkipReason::Done));
-    let has_turn = |call: &mut Call| call.wait_for(Duration::ZERO).is_some_and(|it| it.unwrap().is_ok());
-    assert!(eventually(TIMEOUT, || later.iter_mut().any(has_turn)));
-}
-
-#[test]
-fn calls_that_wait_for_the_next_attempt_need_a_place_and_start_it_at_a_trigger() {
-    let sandbox = Sandbox::new();
-    let job = sandbox.client().once("/job").every(HOUR).attempts(3);
-    for _ in 0..2 {
-        fail(run(&job));
-        job.trigger().wait().unwrap();
+    for ((job, count, is_full), (running, mut calls)) in jobs.iter().zip(waiting) {
+        let lock = format!("{}/lock", job.path().unwrap());
+        if *is_full {
+            assert_eq!(why(&mut job.begin()), SkipReason::Running, "{lock}");
+            sandbox.await_children(&lock, count + 1);
+            calls.extend(started([job.begin().timeout(TIMEOUT)]));
+            sandbox.await_children(&lock, count + 2);
+        } else {
+            calls.extend(stand_by(&sandbox, job, 3));
+        }
+        running.succeed().timeout(TIMEOUT).wait().unwrap();
+        assert!(calls.iter_mut().all(|call| why(call) == SkipReason::Done));
     }
-    let job = job.attempts(4);
-    fail(run(&job));
-    // The back-off is 40 s. The first call has the mutex, and is the one that will run the job.
-    let mut first = fill_places(&job, 1, 1);
-    sandbox.await_children("/job/lock", 1);
-    let _others = fill_places(&job, 12, 8);
-    assert!(!job.status().wait().unwrap().running);
-    assert_eq!(ask(&job).unwrap_err().why, SkipReason::BackingOff);
-    job.trigger().wait().unwrap();
-    assert!(first[0].wait_for(BACKOFF).unwrap().unwrap().is_ok());
 }
 
 #[test]
@@ -314,16 +320,12 @@ async fn run_fails_unless_a_job_that_does_not_recur_is_done() {
 }
 
 #[test]
-fn a_client_that_keeps_alternating_between_two_jobs_on_one_path_is_refused() {
+fn a_client_may_change_the_schedule_of_a_job_as_often_as_it_likes() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let [hourly, rare] = [client.once("/job").every(HOUR), client.once("/job").schedule("0 0 29 2 *")];
     run(&hourly).succeed().wait().unwrap();
-    for job in [&rare, &client.once("/job"), &hourly, &rare] {
+    for job in [&rare, &hourly].repeat(4) {
         assert_eq!(ask(job).unwrap_err().why, SkipReason::Done);
     }
-    let error = hourly.begin().wait().unwrap_err();
-    assert_eq!(error.code(), ErrorCode::InvalidArgument);
-    assert!(error.message().contains("the schedule \"0 0 29 2 *\" in UTC and the period 3600s"), "{error}");
-    assert_eq!(ask(&hourly).unwrap_err().why, SkipReason::Done);
 }

@@ -60,7 +60,7 @@ exported! {
     /// fails or dies. With a negative timeout it waits at most until the next run is due, and with 0 not at all. A call up to a
     /// minute before a scheduled time first waits for that time, if its timeout allows that.
     ///
-    /// With a negative timeout, at most eight calls wait for one run of a recurring job, and the others skip it. Such a call takes
+    /// With a negative timeout, a call skips a recurring job if eight others have waited for its run for 30 s. Such a call takes
     /// over 10 s after a failure, and at once after a planned stop. Closing the client ends any wait for a recurring job with a
     /// skip.
     ///

@@ -35,8 +35,8 @@ With --every, a run may start up to a quarter of the period early.
 The command gets its scheduled time in ZKCOORD_DUE, like 2026-01-31T02:00:00Z. The rest of
 the environment and signals work as for zkcoord lock.
 
-Without --timeout, at most eight processes stand by for one run of a recurring job, and the
-others skip it. They take over 10 s after a failure, and at once after a planned stop.
+Without --timeout, a process skips a recurring job if eight others have stood by for its run
+for 30 s. A standby takes over 10 s after a failure, and at once after a planned stop.
 
 A job that is backing off or given up exits with 75 even with --skip-ok. So does a key that is
 not done, unless it is running elsewhere and --timeout is 0. Each key has its own status, so
