@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, granted, is_waiting, settle, started};
 use zkcoord::{AcquireOptions, Client, ErrorCode, Loss};
-use zkcoord_testkit::{Direction, shared};
+use zkcoord_testkit::{Direction, Op, shared};
 
 #[test]
 fn all_locks_are_acquired_and_released() {
@@ -128,6 +128,19 @@ fn a_try_of_many_free_paths_takes_few_requests() {
         assert_eq!(guard.tokens().unwrap().len(), 600);
         guard.release().wait().unwrap();
     }
+}
+
+#[test]
+fn a_try_of_eight_free_paths_sends_two_writes() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let locks = sandbox.client_through(&proxy).multi_mutex((0..8).map(|item| format!("/items/{item}")));
+    locks.try_acquire().timeout(TIMEOUT).wait().unwrap().unwrap().release().wait().unwrap();
+    proxy.clear_frames();
+    let _guard = locks.try_acquire().timeout(TIMEOUT).wait().unwrap().unwrap();
+    let creates =
+        proxy.frames().into_iter().filter(|it| it.is_request(Op::Create) || it.is_request(Op::Multi));
+    assert_eq!(creates.count(), 2);
 }
 
 #[test]

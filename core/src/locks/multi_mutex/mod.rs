@@ -201,8 +201,8 @@ impl MultiMutex {
         .recorded(&self.context, self.wanted(&waits_at), |guard| Some(guard))
     }
 
-    /// Acquires all the locks if all are free. Returns `None` if one is not. Up to eight paths take a round trip each, so that one
-    /// of two simultaneous tries wins. More paths are taken together, after the first.
+    /// Acquires all the locks if all are free. Returns `None` if one is not. It takes the first path alone, so that one of two
+    /// simultaneous tries wins, and then the others together.
     ///
     /// # Errors
     /// As for [`Mutex::try_acquire`](crate::Mutex::try_acquire).

@@ -1,12 +1,11 @@
 //! Decides for how many paths a multi-mutex queues in one round. Speculative nodes save round trips, but they can make a rival's try
 //! fail, delay the holder of an earlier path, and use up the client's ephemeral nodes.
 //!
-//! 1. A try of up to [`MAX_NARROW`] paths takes them one by one. So of two such tries, one wins.
-//! 2. An acquire of that many takes them in one round, unless the client's last multi-mutex met a contender.
-//! 3. A wider call takes its first path alone, and then the rest. Its rivals for the same paths stop at the first.
-//! 4. Once a call has met a contender, a round has at most [`GROWTH`] times as many paths as the previous one has acquired. So the
+//! 1. A call takes its first path alone, and then the rest. Its rivals for the same paths stop at the first, so one of two tries wins.
+//! 2. An acquire of up to [`MAX_NARROW`] paths takes them in one round, unless the client's last multi-mutex met a contender.
+//! 3. Once a call has met a contender, a round has at most [`GROWTH`] times as many paths as the previous one has acquired. So the
 //!    wasted requests stay in proportion.
-//! 5. The speculative nodes of all calls together take at most a quarter of the client's `max_ephemeral_bytes`.
+//! 4. The speculative nodes of all calls together take at most a quarter of the client's `max_ephemeral_bytes`.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,13 +17,13 @@ use crate::locks::queue::node_name::{self, Kind, Scheme};
 use crate::path::ZnodePath;
 use crate::session::sequential_bytes;
 
-/// The most paths of a narrow call (steps 1 and 2).
+/// The most paths of a narrow call (step 2).
 pub(super) const MAX_NARROW: usize = 8;
 
 /// The most paths in one round. It bounds the time for which a round keeps the client's worker busy.
 const MAX_ROUND: usize = 4096;
 
-/// The factor by which rounds grow (step 4).
+/// The factor by which rounds grow (step 3).
 const GROWTH: usize = 8;
 
 /// The state that the multi-mutexes of a client share.
@@ -32,7 +31,7 @@ const GROWTH: usize = 8;
 pub(super) struct Speculation {
     /// Whether the last multi-mutex met a contender (step 2).
     is_contended: AtomicBool,
-    /// The size of the speculative nodes (step 5).
+    /// The size of the speculative nodes (step 4).
     bytes: Mutex<usize>,
 }
 
@@ -65,7 +64,7 @@ impl Speculation {
         if is_try || paths > MAX_NARROW || self.is_contended.load(Ordering::Relaxed) { 1 } else { paths }
     }
 
-    /// Reserves room for nodes at as many of the first `paths` as step 5 allows.
+    /// Reserves room for nodes at as many of the first `paths` as step 4 allows.
     pub(super) fn reserve(&self, context: &Context, paths: &[ZnodePath]) -> Reserved<'_> {
         let (options, name) =
             (context.options(), node_name::prefix(Uuid::nil(), Scheme::default(), Kind::Mutex));
@@ -84,10 +83,6 @@ impl Speculation {
 }
 
 /// Returns the size of a later round. If the call has met a contender, `granted` is the number of locks that its last round acquired.
-pub(super) fn next_round(paths: usize, is_try: bool, granted: Option<usize>) -> usize {
-    match granted {
-        _ if is_try && paths <= MAX_NARROW => 1,
-        Some(granted) => MAX_ROUND.min(GROWTH * granted),
-        None => MAX_ROUND,
-    }
+pub(super) fn next_round(granted: Option<usize>) -> usize {
+    granted.map_or(MAX_ROUND, |granted| MAX_ROUND.min(GROWTH * granted))
 }
