@@ -4,7 +4,8 @@
 //! [`set`] installs one.
 //!
 //! Lines are delivered on the callback thread, so a sink that writes to a slow disk does not delay any connection. If too many
-//! lines are queued, further lines are dropped, and a warning later says how many.
+//! lines of one level are queued, further ones are dropped, and a later line of that level says how many. So a flood of debug lines
+//! neither displaces a warning nor causes one.
 
 use std::fmt::{Debug, Write};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -59,17 +60,26 @@ impl Level {
     }
 }
 
-/// The number of lines that may wait for the callback thread.
+/// The number of lines of each level that may wait for the callback thread.
 const MAX_WAITING: usize = 1000;
+
+const LEVELS: [Level; 4] = [Level::Error, Level::Warn, Level::Info, Level::Debug];
 
 type SinkFn = Box<dyn Fn(Level, &str) + Send + Sync>;
 
 struct Sink {
     process: Process,
     level: Level,
-    waiting: AtomicUsize,
-    dropped_lines: AtomicUsize,
+    /// In the order of [`LEVELS`].
+    backlogs: [Backlog; LEVELS.len()],
     callback: SinkFn,
+}
+
+/// The numbers of lines of one level that have not reached the callback.
+#[derive(Default)]
+struct Backlog {
+    waiting: AtomicUsize,
+    dropped: AtomicUsize,
 }
 
 static SINK: ArcSwapOption<Sink> = ArcSwapOption::const_empty();
@@ -95,12 +105,10 @@ pub fn set(level: Level, callback: impl Fn(Level, &str) + Send + Sync + 'static)
         return Err(Error::new(ErrorCode::Unsupported, message));
     }
     callback::start()?;
-    let (waiting, dropped_lines) = Default::default();
     replace_sink(Some(Sink {
         process: Process::current(),
         level,
-        waiting,
-        dropped_lines,
+        backlogs: Default::default(),
         callback: Box::new(callback),
     }));
     Ok(())
@@ -162,20 +170,22 @@ impl Subscriber for SinkSubscriber {
 }
 
 impl Sink {
+    fn backlog(&self, level: Level) -> &Backlog {
+        &self.backlogs[level as usize - 1]
+    }
+
     fn deliver(self: Arc<Sink>, level: Level, line: String) {
-        if self.waiting.fetch_add(1, Ordering::Relaxed) >= MAX_WAITING {
-            self.waiting.fetch_sub(1, Ordering::Relaxed);
-            self.dropped_lines.fetch_add(1, Ordering::Relaxed);
+        let backlog = self.backlog(level);
+        if backlog.waiting.fetch_add(1, Ordering::Relaxed) >= MAX_WAITING {
+            backlog.waiting.fetch_sub(1, Ordering::Relaxed);
+            backlog.dropped.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        let dropped_lines = self.dropped_lines.swap(0, Ordering::Relaxed);
+        let dropped = LEVELS.map(|level| (level, self.backlog(level).dropped.swap(0, Ordering::Relaxed)));
         let _taken = callback::try_dispatch(move || {
-            self.waiting.fetch_sub(1, Ordering::Relaxed);
-            if dropped_lines > 0 {
-                (self.callback)(
-                    Level::Warn,
-                    &format!("{dropped_lines} lines are left out here: callbacks are slow"),
-                );
+            self.backlog(level).waiting.fetch_sub(1, Ordering::Relaxed);
+            for (level, count) in dropped.into_iter().filter(|(_, count)| *count > 0) {
+                (self.callback)(level, &format!("{count} lines are left out here: callbacks are slow"));
             }
             (self.callback)(level, &line);
         });
@@ -242,6 +252,7 @@ mod tests {
         for _ in 0..2 * MAX_WAITING {
             tracing::error!("test");
         }
+        tracing::warn!("a warning behind the test's flood");
         drop(go_on);
         let next = || receiver.recv_timeout(std::time::Duration::from_secs(10)).unwrap();
         assert_eq!(
@@ -252,12 +263,12 @@ mod tests {
             assert_eq!(next(), (Level::Error, "test".to_owned()));
         }
         tracing::error!("the last test");
-        let rest: Vec<_> =
-            receiver.iter().map(|(_, line)| line).take_while(|line| line != "the last test").collect();
-        assert!(
-            rest.iter().any(|line| line.ends_with("lines are left out here: callbacks are slow")),
-            "{rest:?}"
-        );
+        let rest: Vec<_> = receiver.iter().take_while(|(_, line)| line != "the last test").collect();
+        let is_notice = |(level, line): &(Level, String)| {
+            *level == Level::Error && line.ends_with("lines are left out here: callbacks are slow")
+        };
+        assert!(rest.iter().any(is_notice), "{rest:?}");
+        assert!(rest.contains(&(Level::Warn, "a warning behind the test's flood".to_owned())), "{rest:?}");
         unset();
         tracing::error!("a test for nobody");
         assert_eq!(receiver.iter().count(), 0);
