@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use crate::support::{SESSION, Sandbox, SetOnDrop, TIMEOUT, all_at_once};
 use zkcoord::{ErrorCode, StripedCounter};
+use zkcoord_testkit::wire::code;
 use zkcoord_testkit::{Op, eventually};
 
 /// Waits until a striped counter of this sandbox has `count` stripes.
@@ -197,6 +198,21 @@ fn many_stripes_are_merged() {
     assert_eq!(sum(&striped), 255);
     assert_eq!(sandbox.children("/hits"), ["stripe-other"]);
     assert_eq!((base(&sandbox, "/hits"), sum(&striped)), (255, 255));
+}
+
+/// From 3.9.7 on, ZooKeeper refuses more.
+#[test]
+fn a_sum_sends_at_most_a_thousand_reads_in_one_request() {
+    let sandbox = Sandbox::new();
+    sandbox.observer.create(&sandbox.path("/hits"), &0i64.to_be_bytes()).unwrap();
+    let stripes: Vec<_> =
+        (0..1000).map(|number| sandbox.path(&format!("/hits/stripe-{number:032x}"))).collect();
+    sandbox.observer.create_many(&stripes, &1i64.to_be_bytes()).unwrap();
+    let proxy = sandbox.proxy();
+    assert_eq!(sum(&sandbox.client_through(&proxy).striped_counter("/hits")), 1000);
+    let reads = proxy.frames().into_iter().filter(|frame| frame.code == code::MULTI_READ);
+    let most = reads.map(|frame| frame.members).max().unwrap();
+    assert!((900..=1000).contains(&most), "{most}");
 }
 
 #[test]

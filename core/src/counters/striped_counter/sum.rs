@@ -24,7 +24,7 @@ use crate::format::{Format, Spelling};
 use crate::ledger::{RECORD_RETENTION, page_size};
 use crate::op::Retry;
 use crate::session::parents::ParentsError;
-use crate::session::{Entry, Fault, Found, Link, QuorumSync, Read, Refusal};
+use crate::session::{Entry, Fault, Found, Link, MAX_READS, QuorumSync, Read, Refusal};
 
 /// How often the single-request read (step 1) is tried before falling back to reading in pages (step 2).
 const MAX_ATTEMPTS: usize = 8;
@@ -162,8 +162,9 @@ impl Adder {
         Ok(is_complete.then(|| names.iter().filter_map(|name| seen.remove(name)).collect()))
     }
 
+    /// Returns how many stripes fit into one request, beside the base and the listing.
     fn reads_per_request(&self) -> usize {
-        2 * page_size(self.path())
+        (2 * page_size(self.path())).min(MAX_READS - 2)
     }
 }
 

@@ -9,6 +9,9 @@ pub(crate) const MAX_REQUEST: usize = (1 << 20) - 1;
 /// The maximum number of operations that are batched into one `multi` or multi-read.
 pub(crate) const MAX_MEMBERS: usize = 480;
 
+/// The most reads in one request. Servers refuse more by default, from 3.9.7 on (`zookeeper.multiRead.maxOps`).
+pub(crate) const MAX_READS: usize = 1000;
+
 /// The maximum size of a combined request, well below [`MAX_REQUEST`].
 pub(crate) const MAX_BYTES: usize = 256 * 1024;
 

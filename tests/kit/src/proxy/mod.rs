@@ -52,6 +52,8 @@ pub struct Frame {
     pub resumes: bool,
     /// The time at which the frame arrived, since the start of the proxy.
     pub at: Duration,
+    /// For a multi or a multi-read to the server, the number of its operations.
+    pub members: usize,
 }
 
 impl Frame {

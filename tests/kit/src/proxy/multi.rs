@@ -9,7 +9,7 @@ pub(super) fn operations(frame: &[u8]) -> Vec<i32> {
 }
 
 /// Returns the operation and the path of each member of a multi or a multi-read. Other requests have none.
-fn members(frame: &[u8]) -> Vec<(i32, String)> {
+pub(super) fn members(frame: &[u8]) -> Vec<(i32, String)> {
     let mut body = Decoder(frame);
     match body.int().and_then(|_xid| body.int()) {
         Some(code::MULTI | code::MULTI_READ) => std::iter::from_fn(|| member(&mut body)).collect(),

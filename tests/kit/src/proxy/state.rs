@@ -132,7 +132,20 @@ impl Shared {
             {
                 frame.truncate(KEEPER_HANDSHAKE_LENGTH);
             }
-            state.frames.push(Frame { connection, direction, code, xid, path, error, passed, resumes, at });
+            let members =
+                if direction == Direction::ToServer { super::multi::members(frame).len() } else { 0 };
+            state.frames.push(Frame {
+                connection,
+                direction,
+                code,
+                xid,
+                path,
+                error,
+                passed,
+                resumes,
+                at,
+                members,
+            });
             passed.then(|| Instant::now() + state.delay)
         })
     }
