@@ -217,3 +217,14 @@ fn the_first_calls_of_a_client_that_does_not_wait_take_a_slow_start_for_no_outag
     assert!(permit.wait().unwrap() && lock.wait().unwrap().is_some() && seat.wait().unwrap().is_some());
     drop(turn.wait().unwrap());
 }
+
+#[test]
+fn a_server_whose_shortest_session_lasts_two_hours_grants_one() {
+    let server = ZooKeeper::builder()
+        .property("minSessionTimeout", "7200000")
+        .property("maxSessionTimeout", "72000000");
+    let server = server.start().unwrap();
+    let client = Client::connect(server.hosts()).wait().unwrap();
+    let guard = client.mutex("/lock").acquire().timeout(TIMEOUT).wait().unwrap();
+    assert!(guard.lease_remaining().unwrap() > Duration::from_secs(3600));
+}

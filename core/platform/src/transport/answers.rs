@@ -16,10 +16,9 @@ const MAX_NAMES: usize = 1 << 18;
 /// The length of the longest answer to a connect request. It has 37 bytes.
 const MAX_HANDSHAKE: usize = 512;
 
-/// Bounds of a granted session timeout, in milliseconds. zookeeper-client and the core divide it into parts. A server may
-/// grant more than was requested, because it has a minimum (`minSessionTimeout`).
+/// The shortest granted session timeout, in milliseconds. zookeeper-client and the core divide it into parts. There is no longest,
+/// because a server may have any minimum (`minSessionTimeout`).
 const SHORTEST_SESSION: i32 = 40;
-const LONGEST_UNREQUESTED_SESSION: i32 = 3_600_000;
 
 /// The state of a connected session in a watch event (`KeeperState.SyncConnected`).
 const SYNC_CONNECTED: i32 = 3;
@@ -74,13 +73,14 @@ impl Sink for Incoming<'_> {
 
 impl Incoming<'_> {
     fn handshake(&mut self, mut fields: Fields<'_>) -> Result<(), Reason> {
-        let requested = self.requests.session_timeout.ok_or("an answer before the request")?;
+        if !self.requests.has_connected {
+            return Err("an answer before the request");
+        }
         let (Some(0), Some(timeout), Some(session)) = (fields.int(), fields.int(), fields.long()) else {
             return Err("an answer to the handshake of another protocol");
         };
-        let longest = requested.max(LONGEST_UNREQUESTED_SESSION);
         // With the session 0, the server says that the session to be resumed has ended.
-        if session != 0 && !(SHORTEST_SESSION..=longest).contains(&timeout) {
+        if session != 0 && timeout < SHORTEST_SESSION {
             return Err("a session timeout out of bounds");
         }
         if fields.bytes().is_none_or(<[u8]>::is_empty) {

@@ -34,8 +34,8 @@ pub(crate) struct Part {
 /// The requests of one connection that await an answer.
 #[derive(Debug, Default)]
 pub(crate) struct Requests {
-    /// The session timeout that was requested, in milliseconds. `None` until the connect request is sent.
-    pub(crate) session_timeout: Option<i32>,
+    /// `true` once the connect request is sent.
+    pub(crate) has_connected: bool,
     pending: VecDeque<Request>,
     /// The parts of all pending requests, in order.
     parts: VecDeque<Part>,
@@ -163,10 +163,7 @@ impl Sink for Requests {
     fn frame(&mut self, frame: &[u8]) -> Result<(), Reason> {
         const UNREADABLE: Reason = "a request that is not laid out as expected";
         let mut fields = Fields(frame);
-        if self.session_timeout.is_none() {
-            // The protocol version and the last zxid seen come first.
-            fields.take(12).ok_or(UNREADABLE)?;
-            self.session_timeout = Some(fields.int().ok_or(UNREADABLE)?);
+        if !std::mem::replace(&mut self.has_connected, true) {
             return Ok(());
         }
         let (xid, code) = (fields.int().ok_or(UNREADABLE)?, fields.int().ok_or(UNREADABLE)?);

@@ -79,7 +79,6 @@ fn handshakes() -> Vec<Attack> {
         attack("timeout 7 ms", on, |_| session(0, 7, ID, &PASSWORD)),
         attack("timeout 39 ms", on, |_| session(0, 39, ID, &PASSWORD)),
         attack("timeout -1", on, |_| session(0, -1, ID, &PASSWORD)),
-        attack("timeout of 24 days", on, |_| session(0, MAX, ID, &PASSWORD)),
         attack("password of 0 bytes", on, |_| session(0, 2000, ID, &[])),
         attack("password of 1 MiB", on, |_| session(0, 2000, ID, &[0; 1 << 20])),
         attack("password longer than its frame", on, |_| {
