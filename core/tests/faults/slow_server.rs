@@ -3,8 +3,9 @@
 use std::thread;
 use std::time::Duration;
 
-use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT};
+use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
 use zkcoord::{ErrorCode, Lookup, OnUnreachable, State};
+use zkcoord_testkit::wire::code;
 use zkcoord_testkit::{Op, eventually};
 
 /// A delay in each direction with which a round trip takes well over a quarter of the session timeout.
@@ -134,4 +135,35 @@ fn a_client_at_a_slow_server_enters_no_queue_until_the_server_recovers() {
     proxy.refuse(false);
     proxy.delay(Duration::ZERO);
     mutex.acquire().timeout(TIMEOUT).wait().unwrap().release().wait().unwrap();
+}
+
+#[test]
+fn a_close_sends_its_request_behind_one_that_gets_no_response() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let _guard = granted(&mut client.mutex("/lock").acquire());
+    proxy.hold_replies(true);
+    let mut in_flight = client.mutex("/other").acquire();
+    assert!(is_waiting(&mut in_flight));
+    client.close().timeout(TIMEOUT).wait().unwrap();
+    assert!(proxy.frames().iter().any(|frame| frame.code == code::CLOSE_SESSION));
+    sandbox.await_children("/lock", 0);
+}
+
+#[test]
+fn a_request_in_flight_gets_its_response_before_the_close() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let guard = granted(&mut client.mutex("/lock").acquire());
+    proxy.hold_replies(true);
+    let mut write = guard.create("/written", "");
+    assert!(is_waiting(&mut write));
+    let mut closing = client.close();
+    assert!(closing.wait_for(Duration::ZERO).is_none());
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|frame| frame.code == code::CLOSE_SESSION)));
+    proxy.hold_replies(false);
+    write.wait_for(TIMEOUT).unwrap().unwrap();
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
 }

@@ -25,7 +25,7 @@ use crate::transport::frames::{Frames, Reason};
 use crate::transport::numbers::Numbers;
 use crate::transport::overtaking::FirstAnswers;
 use crate::transport::peer::Peer;
-use crate::transport::pings::{PING, Pings};
+use crate::transport::pings::{CLOSE, PING, Pings};
 use crate::transport::requests::Requests;
 use crate::transport::step::Step;
 
@@ -36,7 +36,7 @@ pub struct Checker {
     numbers: Numbers,
     first_answers: FirstAnswers,
     peer: Peer,
-    /// Set while a ping of our own is unanswered.
+    /// Set while a ping of our own is unanswered, and from the close request on.
     pings: Option<Pings>,
 }
 
@@ -74,27 +74,39 @@ impl Checker {
     /// # Errors
     /// If it does not keep to the protocol.
     pub fn send(&mut self, request: &[u8], outgoing: &mut Vec<u8>) -> Result<()> {
-        if let Some(pings) = self.pings.as_mut().filter(|_| request == PING) {
-            pings.sent(false);
+        match &mut self.pings {
+            // Send nothing behind the close request. A server that closes the connection with unread bytes resets it, and its
+            // last responses are lost.
+            Some(pings) if pings.is_closing() => return Ok(()),
+            Some(pings) if request == PING => pings.sent(false),
+            _ => {}
         }
         self.append(request, outgoing)
     }
 
-    /// Appends a ping to `outgoing` if the core asks for one. Returns whether one is unanswered, and so may still have to be flushed.
+    /// Appends a ping or the close request to `outgoing` if the core asks for one. Returns whether one is unanswered, and so may still
+    /// have to be flushed.
     ///
     /// # Errors
     /// As for [`send`](Checker::send).
-    pub fn ping(&mut self, outgoing: &mut Vec<u8>) -> Result<bool> {
+    pub fn send_own(&mut self, outgoing: &mut Vec<u8>) -> Result<bool> {
+        let Step { is_ping_due, is_close_due, .. } = Step::current();
         // Not before the handshake's answer: a server that closes the connection with unread bytes resets it, and its "expired" is lost.
         if let State::On(conversation) = &self.state
-            && Step::is_ping_due()
+            && (is_ping_due || is_close_due)
+            && !self.pings.as_ref().is_some_and(Pings::is_closing)
             && conversation.answers.has_session
             && conversation.outgoing.is_at_start()
         {
             let new = || Pings::new(&conversation.incoming, conversation.requests.pings);
-            self.pings.get_or_insert_with(new).sent(true);
-            Step::note(|step| (step.is_ping_due, step.has_pinged) = (false, true));
-            self.append(&PING, outgoing)?;
+            let pings = self.pings.get_or_insert_with(new);
+            if is_close_due {
+                pings.sent_close();
+            } else {
+                pings.sent(true);
+                Step::note(|step| (step.is_ping_due, step.has_pinged) = (false, true));
+            }
+            self.append(if is_close_due { &CLOSE } else { &PING }, outgoing)?;
         }
         Ok(self.pings.is_some())
     }
@@ -142,6 +154,10 @@ impl Checker {
             let Some(pings) = &mut self.pings else { return self.poll_checked(buffer, read) };
             if let count @ 1.. = pings.take(buffer) {
                 return Poll::Ready(Ok(count));
+            } else if pings.is_closed() {
+                // Hide the end of the stream, or zookeeper-client would connect again. The core aborts it now.
+                Step::note(|step| step.is_closed = true);
+                return Poll::Pending;
             }
             let count = ready!(self.poll_checked(buffer, &mut read))?;
             let Some(pings) = self.pings.as_mut().filter(|_| count > 0) else {

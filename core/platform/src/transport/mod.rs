@@ -32,6 +32,7 @@ mod tls;
 
 pub use checker::Checker;
 pub use peer::Peer;
+pub use step::Step;
 pub use tcp::TcpStream;
 pub use timer::Timer;
 #[cfg(feature = "tls")]

@@ -1,8 +1,11 @@
-//! Sends pings that zookeeper-client knows nothing of, and removes their answers from what it reads.
+//! Sends pings and the close request, which zookeeper-client knows nothing of, and removes their answers from what it reads.
 //!
 //! A server renews a session when a message arrives, however late it responds. But zookeeper-client sends no ping while its last one is
 //! unanswered, and none after the first until it has connected. So at a slow server it stays silent until its session expires. The core
 //! decides when a ping is due (`core/src/session/protocol/contact.rs`).
+//!
+//! zookeeper-client closes a session only once its last handle is dropped, and each request in flight has one. So at a slow server, the
+//! process would exit before the close request is sent.
 
 use std::collections::VecDeque;
 
@@ -14,31 +17,49 @@ use crate::transport::frames::{Frames, Reason, Sink};
 /// A whole ping: its length, its number and its operation.
 pub(crate) const PING: [u8; 12] = [0, 0, 0, 8, 0xff, 0xff, 0xff, 0xfe, 0, 0, 0, 11];
 
-/// The answers of a connection, for as long as a ping of ours is unanswered.
+/// The whole close request. Its number is the last one that zookeeper-client would use.
+pub(crate) const CLOSE: [u8; 12] = [0, 0, 0, 8, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xf5];
+const CLOSE_XID: i32 = i32::MAX;
+
+/// The answers of a connection, for as long as a ping of ours is unanswered, and from the close request on.
 #[derive(Debug)]
 pub(crate) struct Pings {
     frames: Frames,
     kept: Kept,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct Kept {
     /// For each unanswered ping, whether it is ours. Their answers look alike, and come in order.
     awaited: VecDeque<bool>,
     bytes: Vec<u8>,
     /// The number of these that were handed on. At first it counts the piece of a frame that had passed already.
     taken: usize,
+    is_closing: bool,
+    is_closed: bool,
 }
 
 impl Pings {
     /// Begins where `incoming` is, behind so many unanswered pings of zookeeper-client.
     pub(crate) fn new(incoming: &Frames, others: usize) -> Pings {
-        let kept = Kept { awaited: vec![false; others].into(), bytes: Vec::new(), taken: incoming.passed() };
+        let kept = Kept { awaited: vec![false; others].into(), taken: incoming.passed(), ..Kept::default() };
         Pings { frames: incoming.clone(), kept }
     }
 
     pub(crate) fn sent(&mut self, is_ours: bool) {
         self.kept.awaited.push_back(is_ours);
+    }
+
+    pub(crate) fn sent_close(&mut self) {
+        self.kept.is_closing = true;
+    }
+
+    pub(crate) fn is_closing(&self) -> bool {
+        self.kept.is_closing
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.kept.is_closed
     }
 
     /// Takes bytes that have been checked. Returns the number of our pings that they answer.
@@ -64,7 +85,10 @@ impl Pings {
 
     /// Returns whether the following answers can pass untouched.
     pub(crate) fn is_done(&self) -> bool {
-        self.unanswered() == 0 && self.frames.is_at_start() && self.kept.bytes.is_empty()
+        !self.is_closing()
+            && self.unanswered() == 0
+            && self.frames.is_at_start()
+            && self.kept.bytes.is_empty()
     }
 
     fn unanswered(&self) -> usize {
@@ -80,7 +104,9 @@ impl Sink for Kept {
     fn frame(&mut self, frame: &[u8]) -> Result<(), Reason> {
         let mut header = Fields(frame);
         let (xid, _zxid, error) = (header.int(), header.long(), header.int());
-        let is_ours = xid == Some(PING_XID) && self.awaited.pop_front() == Some(true);
+        let is_close = self.is_closing && xid == Some(CLOSE_XID);
+        let is_ours = is_close || xid == Some(PING_XID) && self.awaited.pop_front() == Some(true);
+        self.is_closed |= is_close && error == Some(0);
         // An error ends the connection, and tells zookeeper-client whether the session has expired.
         if !is_ours || error != Some(0) {
             self.bytes.extend_from_slice(&(frame.len() as u32).to_be_bytes());

@@ -1,4 +1,4 @@
-//! Passes a request for a ping into one poll of a connection, and reports what the connection has done in it.
+//! Passes a request for a ping or a close into one poll of a connection, and reports what the connection has done in it.
 //!
 //! zookeeper-client owns the connection, so the core can reach it only through the thread that polls it.
 
@@ -8,31 +8,42 @@ thread_local! {
     static CURRENT: Cell<Step> = const { Cell::new(Step::IDLE) };
 }
 
-#[derive(Clone, Copy)]
-pub(crate) struct Step {
+/// One poll of a connection.
+#[derive(Clone, Copy, Debug)]
+pub struct Step {
     pub(crate) is_ping_due: bool,
-    pub(crate) has_pinged: bool,
-    pub(crate) has_sent: bool,
-    pub(crate) has_received: bool,
-    pub(crate) answered_pings: usize,
+    pub(crate) is_close_due: bool,
+    /// Whether it has sent a ping.
+    pub has_pinged: bool,
+    /// Whether it has sent anything.
+    pub has_sent: bool,
+    /// Whether it has received anything.
+    pub has_received: bool,
+    /// The number of its pings that were answered.
+    pub answered_pings: usize,
+    /// Whether the server has confirmed the close, and all earlier responses have been read.
+    pub is_closed: bool,
 }
 
 impl Step {
     const IDLE: Step = Step {
         is_ping_due: false,
+        is_close_due: false,
+        is_closed: false,
         has_pinged: false,
         has_sent: false,
         has_received: false,
         answered_pings: 0,
     };
 
-    pub(crate) fn run<T>(is_ping_due: bool, poll: impl FnOnce() -> T) -> (T, Step) {
-        CURRENT.set(Step { is_ping_due, ..Step::IDLE });
+    /// Runs one `poll` of a connection, which sends a ping or the request to close its session if that is due and possible.
+    pub fn run<T>(is_ping_due: bool, is_close_due: bool, poll: impl FnOnce() -> T) -> (T, Step) {
+        CURRENT.set(Step { is_ping_due, is_close_due, ..Step::IDLE });
         (poll(), CURRENT.replace(Step::IDLE))
     }
 
-    pub(crate) fn is_ping_due() -> bool {
-        CURRENT.get().is_ping_due
+    pub(crate) fn current() -> Step {
+        CURRENT.get()
     }
 
     pub(crate) fn note(change: impl FnOnce(&mut Step)) {

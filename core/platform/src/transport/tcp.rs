@@ -38,13 +38,6 @@ pub struct TcpStream {
 }
 
 impl TcpStream {
-    /// Runs one `poll` of a connection, which sends a ping if that is due and possible. Returns also whether the connection has sent
-    /// a ping, whether it has sent anything, whether it has received anything, and how many of its pings were answered.
-    pub fn with_ping<T>(is_due: bool, poll: impl FnOnce() -> T) -> (T, (bool, bool, bool, usize)) {
-        let (polled, step) = Step::run(is_due, poll);
-        (polled, (step.has_pinged, step.has_sent, step.has_received, step.answered_pings))
-    }
-
     /// Connects to the address that the core has chosen, or else to one of `addresses`.
     pub async fn connect<A: ToSocketAddrs>(addresses: A) -> Result<TcpStream> {
         // When `zookeeper-client` loses a connection, it connects again by itself at once. Its owner aborts it then, and makes
@@ -87,7 +80,7 @@ impl TcpStream {
 impl AsyncRead for TcpStream {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<Result<usize>> {
         let stream = self.get_mut();
-        if stream.checker.ping(&mut stream.buffer)? {
+        if stream.checker.send_own(&mut stream.buffer)? {
             let _continued_by_the_next_read = stream.drain(cx)?;
         }
         let TcpStream { socket, checker, .. } = stream;

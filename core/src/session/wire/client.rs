@@ -1,11 +1,13 @@
 //! The requests of one connection, as thin wrappers around zookeeper-client.
 
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::TryFutureExt;
 use zookeeper_client as zk;
 
+use super::closing::Closing;
 use super::convert::{acl_entries, create_mode, found, notification};
 use super::error::Error;
 use crate::runtime::OwnedTask;
@@ -29,11 +31,18 @@ impl SessionKey {
 pub(crate) struct Client {
     zk: zk::Client,
     acls: Vec<zk::Acl>,
+    closing: Arc<Closing>,
 }
 
 impl Client {
-    pub(super) fn new(zk: zk::Client, acl: Acl) -> Client {
-        Client { zk, acls: acl_entries(acl) }
+    pub(super) fn new(zk: zk::Client, acl: Acl, closing: Arc<Closing>) -> Client {
+        Client { zk, acls: acl_entries(acl), closing }
+    }
+
+    /// Sends the request to close the session behind those in flight. Finishes only if the server confirms it.
+    pub(crate) async fn close(&self) {
+        self.closing.requested.notify_one();
+        self.closing.confirmed.notified().await;
     }
 
     pub(crate) fn session(&self) -> SessionKey {

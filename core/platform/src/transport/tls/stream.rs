@@ -101,7 +101,7 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for TlsStream<IO> {
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut [u8]) -> Poll<Result<usize>> {
         let TlsStream { encrypted, checker, .. } = self.get_mut();
         let mut ping = Vec::new();
-        if checker.ping(&mut ping)? {
+        if checker.send_own(&mut ping)? {
             encrypted.tls.writer().write_all(&ping)?;
             let _continued_by_the_next_read = encrypted.poll_send(cx)?;
         }
