@@ -437,3 +437,26 @@ def test_a_holder_cannot_control_the_terminal(sandbox, client):
 def test_a_bad_answer_is_refused(data, message):
     with pytest.raises(answer.BadAnswer, match=message):
         answer.parse(data)
+
+
+PRIVATE = """
+async def work(other):
+    login = dict(auth=("digest", "clinic:secret"))
+    async with aio.connect(sys.argv[1], **login) as private:
+        async def hold():
+            async with other.mutex("/lock"):
+                await asyncio.gather(private.mutex("/private").acquire(), other.mutex("/public").acquire())
+        with client.multi_mutex(["/private", "/public"]):
+            task = asyncio.create_task(hold(), name="fetch ?token=secret")
+            while len(client.mutex("/private").inspect()) + len(client.mutex("/public").inspect()) < 4:
+                await asyncio.sleep(0.01)
+            ready()
+            await task
+asyncio.run(in_loop(work))"""
+
+
+def test_an_answer_has_no_chosen_name_and_no_wait_of_another_login(sandbox, start):
+    start(PRIVATE)
+    hold = first_hold(report(sandbox, until=has_wait))
+    assert hold["runner"] == "a task"
+    assert [wait["path"] for wait in hold["waits"]] == ["/public"]

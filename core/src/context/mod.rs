@@ -202,6 +202,11 @@ impl Context {
         self.supervisor.options()
     }
 
+    /// Returns a path with this client's chroot.
+    pub(crate) fn absolute(&self, path: &str) -> String {
+        [self.options().hosts.chroot.as_ref().map_or("", |chroot| chroot.as_str()), path].concat()
+    }
+
     pub(crate) fn clock(&self) -> &ServerClock {
         &self.clock
     }

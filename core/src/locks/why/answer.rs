@@ -1,4 +1,7 @@
 //! A holder's answer: the holds of one node, and the waits that are linked to them. ZNODES.md has the format.
+//!
+//! Anybody who may write the node can ask, and the servers log the answer. So it holds no text that the program has made at run time,
+//! except for the paths that the holder's own login waits for.
 
 use std::fmt::Write;
 use std::sync::Arc;
@@ -6,12 +9,11 @@ use std::sync::atomic::Ordering;
 
 use super::calls::{Call, Table};
 use super::link::Link;
+use super::names;
 use super::question::mailbox_of;
-use crate::context::Context;
 use crate::op::Deadline;
-use crate::path::{ZnodePath, directory_of};
-use crate::runtime::spawn;
-use crate::session::Session;
+use crate::path::directory_of;
+use crate::session::{Acl, Reply, Session};
 use crate::util::time::Instant;
 
 const HEADER: &str = "zkcoord-why 1\n";
@@ -20,7 +22,7 @@ const TRUNCATED: &str = "truncated\n";
 /// The longest answer. A server would close the connection after a write of a megabyte.
 const MAX_BYTES: usize = 16 * 1024;
 
-/// The most characters of a place or a thread's name.
+/// The most characters of a place.
 const MAX_TEXT: usize = 400;
 
 /// A held node that another client asks about.
@@ -29,7 +31,7 @@ pub(crate) struct Asked {
     pub(crate) node: Arc<str>,
     /// When the node was granted.
     pub(crate) since: Instant,
-    /// `held`, `lost` or `stopping`.
+    /// `held`, `lost`, `stopping` or `closed`.
     pub(crate) state: &'static str,
     pub(crate) has_guards: bool,
     /// The calls that have returned its guards.
@@ -37,15 +39,9 @@ pub(crate) struct Asked {
 }
 
 impl Asked {
-    /// Writes the answer into the node's mailbox, in the background.
-    pub(crate) fn answer(self) {
-        let (mailbox, text, session) = (mailbox_of(&self.node), self.describe(), self.session);
-        spawn(async move {
-            if let Ok(link) = session.link().await {
-                // Ignore a failure. There is no mailbox if the asker has gone, or if the write was no question.
-                let _unanswered = link.set(&mailbox, text.as_bytes()).await;
-            }
-        });
+    /// Returns the write that answers the question.
+    pub(crate) fn answer(&self) -> Reply {
+        Reply { mailbox: mailbox_of(&self.node), text: self.describe() }
     }
 
     fn describe(&self) -> String {
@@ -61,7 +57,9 @@ impl Asked {
                 break;
             }
             for (wait, link) in waits.iter().filter_map(|wait| Some((wait, holder.link(wait)?))) {
-                answer.wait(wait, link);
+                if may_disclose(holder, wait) {
+                    answer.wait(wait, link);
+                }
             }
         }
         if self.holders.is_empty() {
@@ -88,6 +86,15 @@ impl Asked {
     }
 }
 
+/// Returns whether those who may read the node of `holder` may learn the path of `wait`, which can belong to another client.
+fn may_disclose(holder: &Call, wait: &Call) -> bool {
+    let contexts = holder.context.upgrade().zip(wait.context.upgrade());
+    contexts.is_some_and(|(holder, wait)| {
+        let (holder, wait) = (holder.options(), wait.options());
+        holder.has_servers_and_login_of(wait) && (wait.acl != Acl::Creator || holder.acl == Acl::Creator)
+    })
+}
+
 fn waits_at(call: &Call) -> usize {
     call.wanted.waits_at.as_ref().map_or(0, |index| index.load(Ordering::Relaxed))
 }
@@ -100,7 +107,11 @@ struct Answer {
 impl Answer {
     fn hold(&mut self, call: &Call, state: &str, granted: Instant) {
         let age = granted.elapsed().as_millis();
-        self.line(&format!("hold\t{state}\t{age}\t{}\t{}", field(&call.runner_name()), field(&call.site())));
+        self.line(&format!(
+            "hold\t{state}\t{age}\t{}\t{}",
+            names::generated(&call.runner_name()),
+            field(&call.site())
+        ));
     }
 
     fn wait(&mut self, call: &Call, link: Link) {
@@ -116,7 +127,7 @@ impl Answer {
             deadline => deadline.timeout().as_millis().to_string(),
         };
         let (age, path, site) =
-            (call.started.elapsed().as_millis(), absolute(&context, path), field(&call.site()));
+            (call.started.elapsed().as_millis(), context.absolute(path.as_str()), field(&call.site()));
         self.line(&format!("wait\t{link}\t{age}\t{left}\t{}\t{path}\t{site}", session.id()));
     }
 
@@ -126,11 +137,6 @@ impl Answer {
             let _infallible = writeln!(self.text, "{line}");
         }
     }
-}
-
-/// Returns a path with the chroot of its client.
-pub(super) fn absolute(context: &Context, path: &ZnodePath) -> String {
-    [context.options().hosts.chroot.as_ref().map_or("", ZnodePath::as_str), path.as_str()].concat()
 }
 
 /// Shortens a text, and replaces the characters that could end its field.

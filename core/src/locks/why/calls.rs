@@ -12,7 +12,7 @@ use super::own_waits;
 use crate::context::Context;
 use crate::op::Deadline;
 use crate::path::ZnodePath;
-use crate::runtime::Process;
+use crate::runtime::{PerProcess, Process};
 use crate::util::few::Few;
 use crate::util::time::Instant;
 
@@ -38,7 +38,7 @@ impl Wanted {
 #[derive(Debug)]
 pub(crate) struct Call {
     table: Arc<Table>,
-    key: u64,
+    pub(super) key: u64,
     pub(super) origin: Origin,
     pub(super) wanted: Wanted,
     pub(super) context: Weak<Context>,
@@ -113,6 +113,10 @@ impl Call {
             .clone()
     }
 
+    pub(crate) fn is_dropped(&self) -> bool {
+        self.state.lock().is_dropped
+    }
+
     pub(crate) fn note_dropped(&self) {
         self.state.lock().is_dropped = true;
     }
@@ -143,30 +147,17 @@ pub(super) struct Entries {
     pub(super) warned: BTreeSet<String>,
 }
 
-impl Table {
-    /// Returns the table of this process. A child of fork() gets a new one, because it may inherit the mutex in the locked state.
-    #[cfg(not(any(simulation, threads)))]
-    pub(super) fn get() -> Arc<Table> {
-        static TABLE: arc_swap::ArcSwapOption<Table> = arc_swap::ArcSwapOption::const_empty();
-        loop {
-            let table = TABLE.load();
-            if let Some(table) = table.as_ref().filter(|table| table.process.is_current()) {
-                return table.clone();
-            }
-            // Leak the parent's table, which another thread may have been changing.
-            std::mem::forget(Option::clone(&table));
-            TABLE.compare_and_swap(&table, Some(Arc::new(Table::new())));
-        }
-    }
-
-    /// Returns a new table, because the hosts and runs of a simulation share one process.
-    #[cfg(any(simulation, threads))]
-    pub(super) fn get() -> Arc<Table> {
-        Arc::new(Table::new())
-    }
-
-    fn new() -> Table {
+impl Default for Table {
+    fn default() -> Table {
         Table { process: Process::current(), next_key: AtomicU64::new(0), entries: Mutex::default() }
+    }
+}
+
+impl Table {
+    /// Returns the table of this process. In a simulation it is always new, so that no warning is printed.
+    pub(super) fn get() -> Arc<Table> {
+        static TABLE: PerProcess<Table> = PerProcess::new();
+        if cfg!(simulation) { Arc::default() } else { TABLE.get() }
     }
 
     pub(super) fn calls(&self) -> Vec<Arc<Call>> {

@@ -12,7 +12,34 @@ pub(super) enum Link {
     Likely,
 }
 
+/// An id that a hold and a wait must share to be linked. It lets a search pass over all other holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Anchor {
+    Runner(u64),
+    Thread(u64),
+    Scope(u64),
+    /// The guard was dropped, so every wait lasts.
+    Dropped,
+}
+
 impl Call {
+    pub(super) fn anchors_of_hold(&self) -> Vec<Anchor> {
+        let state = self.state.lock();
+        match state.block.as_deref() {
+            _ if state.is_dropped => vec![Anchor::Dropped],
+            Some((scope, block)) => {
+                block.thread.map(Anchor::Thread).into_iter().chain([Anchor::Scope(*scope)]).collect()
+            }
+            None => Vec::from_iter(self.origin.runner.map(Anchor::Runner)),
+        }
+    }
+
+    pub(super) fn anchors_of_wait(&self) -> impl Iterator<Item = Anchor> {
+        let Origin { runner, thread, blocks_thread, scopes, .. } = &self.origin;
+        let ids = [runner.map(Anchor::Runner), thread.filter(|_| *blocks_thread).map(Anchor::Thread)];
+        ids.into_iter().flatten().chain(scopes.iter().copied().map(Anchor::Scope)).chain([Anchor::Dropped])
+    }
+
     /// Returns the link between the hold of this call and the waiting call `wait`.
     pub(super) fn link(&self, wait: &Call) -> Option<Link> {
         let state = self.state.lock();

@@ -89,13 +89,17 @@ impl fmt::Display for Site {
     }
 }
 
-/// Describes the current thread by its name. A thread of a C program has none in Rust, so it gets the id that `top` and `gdb` show.
+/// Describes the current thread by the id that `top` and `gdb` show, because an answer may not hold a name that the program has chosen.
 fn thread_name() -> String {
     let of_system = || {
         let link = std::fs::read_link("/proc/thread-self").ok()?;
-        Some(link.file_name()?.to_str()?.to_owned())
+        Some(format!("thread {}", link.file_name()?.to_str()?))
     };
-    let name = || std::thread::current().name().map(str::to_owned).or_else(of_system);
-    let name = if cfg!(simulation) { None } else { name() };
-    format!("thread {}", name.as_deref().unwrap_or("without a name"))
+    if cfg!(simulation) {
+        String::new()
+    } else if std::thread::current().name() == Some("main") {
+        "thread main".to_owned()
+    } else {
+        of_system().unwrap_or_default()
+    }
 }

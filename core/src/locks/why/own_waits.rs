@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::answer::absolute;
 use super::calls::{Call, Table};
 use crate::runtime::{Runtime, callback};
 use crate::util::stderr;
@@ -37,18 +36,22 @@ fn examine(table: &Table) {
     if due.is_empty() {
         return;
     }
-    let mut by_path = BTreeMap::<_, Vec<&Call>>::new();
+    let mut by_place = BTreeMap::<_, BTreeMap<_, Vec<&Call>>>::new();
     for holder in &holders {
-        places(holder).into_iter().for_each(|place| by_path.entry(place).or_default().push(holder));
+        for place in places(holder) {
+            let by_anchor = by_place.entry(place).or_default();
+            holder.anchors_of_hold().into_iter().for_each(|it| by_anchor.entry(it).or_default().push(holder));
+        }
     }
     for wait in due {
         for (place, path) in places(wait).iter().zip(&wait.wanted.paths) {
-            let holders = by_path.get(place).into_iter().flatten();
-            let is_own = |holder: &&&Call| holder.link(wait).is_some() || { holder.state.lock().is_dropped };
-            let own: Vec<_> = holders.filter(is_own).collect();
+            let Some(by_anchor) = by_place.get(place) else { continue };
+            let related = wait.anchors_of_wait().filter_map(|anchor| by_anchor.get(&anchor)).flatten();
+            let own = related.filter(|holder| holder.link(wait).is_some() || holder.is_dropped());
+            let own: BTreeMap<_, _> = own.map(|holder| (holder.key, holder)).collect();
             let (wanted, total) = wait.wanted.permits;
-            if wanted + own.iter().map(|holder| holder.wanted.permits.0).sum::<usize>() > total {
-                own.first().inspect(|holder| warn(table, path.as_str(), wait, holder));
+            if wanted + own.values().map(|holder| holder.wanted.permits.0).sum::<usize>() > total {
+                own.values().next().inspect(|holder| warn(table, path.as_str(), wait, holder));
             }
         }
     }
@@ -66,7 +69,7 @@ fn has_become_due(wait: &Call) -> bool {
 fn places(call: &Call) -> Vec<(String, String)> {
     let Some(context) = call.context.upgrade() else { return Vec::new() };
     let servers = context.options().hosts.to_string();
-    call.wanted.paths.iter().map(|path| (servers.clone(), absolute(&context, path))).collect()
+    call.wanted.paths.iter().map(|path| (servers.clone(), context.absolute(path.as_str()))).collect()
 }
 
 fn warn(table: &Table, path: &str, wait: &Call, holder: &Call) {

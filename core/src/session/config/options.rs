@@ -1,5 +1,7 @@
 //! The options of a client: how it connects, and what it writes into its nodes.
 
+use std::collections::BTreeSet;
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -55,7 +57,7 @@ impl ClientOptions {
         ranges::MAX_EPHEMERAL_BYTES.check(self.max_ephemeral_bytes)?;
         Self::check_identity(&self.identity)?;
         // Servers treat a client with a certificate as authenticated by it (the scheme "x509").
-        let has_certificate = self.tls.as_ref().is_some_and(|credentials| credentials.has_certificate());
+        let has_certificate = self.certificate_file().is_some();
         if self.acl != Acl::Open && self.auth.is_empty() && self.sasl.is_none() && !has_certificate {
             let name = format!("{:?}", self.acl).to_lowercase();
             return Err(Error::invalid_argument(
@@ -105,5 +107,18 @@ impl ClientOptions {
         #[cfg(windows)]
         let host = std::env::var("COMPUTERNAME").unwrap_or_default();
         format!("{host}:{}", std::process::id())
+    }
+
+    pub(super) fn certificate_file(&self) -> Option<&Path> {
+        self.tls.as_ref()?.certificate_file()
+    }
+
+    /// Returns whether both clients name the same servers, and present the same credentials to them.
+    pub(crate) fn has_servers_and_login_of(&self, other: &ClientOptions) -> bool {
+        let [own, others] = [self, other].map(|options| {
+            let servers: BTreeSet<_> = options.hosts.servers.iter().map(ToString::to_string).collect();
+            (servers, &options.auth, &options.sasl, options.certificate_file())
+        });
+        own == others
     }
 }

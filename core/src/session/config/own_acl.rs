@@ -41,7 +41,7 @@ impl ClientOptions {
 
     /// Returns the identities that the servers put into the ACL of this client's nodes, sorted.
     fn identities(&self, with_certificate: bool) -> Vec<(&str, &[u8])> {
-        let has_certificate = with_certificate && self.tls.as_ref().is_some_and(|tls| tls.has_certificate());
+        let has_certificate = with_certificate && self.certificate_file().is_some();
         let mut all: Vec<_> =
             self.auth.iter().map(|(scheme, credentials)| identity(scheme, credentials)).collect();
         all.extend(self.sasl.as_ref().map(|_| identity("sasl", b"")));

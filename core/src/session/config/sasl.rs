@@ -21,10 +21,10 @@ use crate::session::wire::load_kerberos;
 /// let client = Client::builder("zk1:2181/app").sasl(sasl).acl(Acl::Creator).connect().await?;
 /// # Ok(()) }
 /// ```
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Sasl(pub(in crate::session) Mechanism);
 
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq)]
 pub(in crate::session) enum Mechanism {
     Digest { user: String, password: String },
     Kerberos { service: String, host: Option<String> },

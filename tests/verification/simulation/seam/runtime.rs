@@ -17,8 +17,9 @@ mod process;
 #[path = "../../../../core/src/runtime/subscription.rs"]
 mod subscription;
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::task::{Context, Poll};
+use std::thread::ThreadId;
 
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
@@ -88,6 +89,26 @@ impl Runtime {
         F: Future<Output: Send> + Send + 'static,
     {
         Some(self.0.spawn(future))
+    }
+}
+
+/// Has a value for each host, for as long as that is in use. So none is left over for the next run.
+pub(crate) struct PerProcess<T>(Mutex<Vec<((ThreadId, Host), Weak<T>)>>);
+
+impl<T: Default> PerProcess<T> {
+    pub(crate) const fn new() -> PerProcess<T> {
+        PerProcess(Mutex::new(Vec::new()))
+    }
+
+    pub(crate) fn get(&self) -> Arc<T> {
+        let (mut values, host) = (self.0.lock(), (std::thread::current().id(), Host::current()));
+        values.retain(|(_, value)| value.strong_count() > 0);
+        let known = values.iter().find(|(owner, _)| *owner == host).and_then(|(_, value)| value.upgrade());
+        known.unwrap_or_else(|| {
+            let value = Arc::default();
+            values.push((host, Arc::downgrade(&value)));
+            value
+        })
     }
 }
 

@@ -16,7 +16,7 @@ impl TlsCredentials {
         ))
     }
 
-    pub(crate) fn has_certificate(&self) -> bool {
+    pub(crate) fn certificate_file(&self) -> Option<&std::path::Path> {
         match *self {}
     }
 
