@@ -54,10 +54,19 @@ proxied('run rejects if its session has expired', async ({ client, children, pro
   await assert.rejects(running, LockLostError)
 })
 
+proxied('a block that ends while it is cut off for a session timeout rejects', async ({ client, children, proxy }) => {
+  const own = await client(SHORT_SESSION)
+  const running = own.mutex('/lock').run(async () => {
+    await proxy.refuse()
+    await eventually(async () => (await children('/lock')).length === 0, 'the server ends the session')
+  })
+  await assert.rejects(running, { name: 'LockLostError', message: /another client may have held it/ })
+})
+
 scenario('a function that has seen its loss ends as it chooses', async ({ client }) => {
   const own = await client()
-  for (const [path, run] of blocks(own)) {
-    const poll: Work = ({ signal }) => eventually(() => signal.aborted, 'the signal aborts').then(() => 'seen')
+  for (const [path, run] of blocks(own).filter(([path]) => path !== '/locks/web')) {
+    const poll: Work = (guard) => eventually(() => !(guard as Guard).isHeld, 'the lock is lost').then(() => 'seen')
     assert.equal(await run(poll, { maxHold: 50 }), 'seen', path)
   }
   const looks = [(guard: Guard) => assert(!guard.isHeld), (guard: Guard) => assert.throws(guard.check)]
@@ -73,6 +82,8 @@ scenario('run rejects if only the signal has reported the loss', async ({ client
       ({ signal }) => sleep(1, undefined, { signal }).then(isGone),
       ({ signal }) => new Promise((resolve) => signal.addEventListener('abort', resolve)),
       (guard) => isGone().then(() => guard.signal),
+      // As `fetch` does.
+      ({ signal }) => eventually(() => signal.aborted, 'the signal aborts'),
     ]
     for (const work of works) await assert.rejects(run(work, { maxHold: 500 }), LockLostError, path)
   }
