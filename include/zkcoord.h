@@ -89,9 +89,9 @@
 #include <stdint.h>
 
 /** The version of this header. zkcoord_version() returns that of the library. */
-#define ZKCOORD_VERSION "0.3.0"
+#define ZKCOORD_VERSION "0.4.0"
 #define ZKCOORD_VERSION_MAJOR 0
-#define ZKCOORD_VERSION_MINOR 3
+#define ZKCOORD_VERSION_MINOR 4
 #define ZKCOORD_VERSION_PATCH 0
 
 /** Marks every function of the library. Define ZKCOORD_STATIC to link the static library on Windows. */
@@ -725,8 +725,9 @@ zkcoord_status zkcoord_client_request_revoke_async(const zkcoord_client *client,
  * If the calling thread has announced one, the call returns with the locks still held, and the close continues when that
  * function or the grace period ends. A task that zkcoord_set_thread_owner() names counts as a thread of its own.
  *
- * It also waits for the guards that other live threads have acquired, for the grace period at most. Then it frees their
- * locks with a warning. The caller's own guards are lost at once.
+ * It also waits for the guards that other live threads have acquired, for the grace period at most. One that takes longer
+ * warns, and keeps its lock until its release, or until this process asks for the lock again. The caller's own guards are
+ * lost at once.
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
  */
@@ -1455,7 +1456,7 @@ zkcoord_status zkcoord_guard_delete_async(const zkcoord_guard *guard,
  *
  * Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the release continues in the
  * background. Fails with ZKCOORD_STATUS_LOCK_LOST if no check or callback has reported that the session has expired, the node
- * was deleted, or max_hold has passed; the guard is released all the same.
+ * was deleted, max_hold has passed, or no server has answered for a session timeout; the guard is released all the same.
  */
 ZKCOORD_API
 zkcoord_status zkcoord_guard_release(zkcoord_guard *guard,
@@ -2782,7 +2783,7 @@ zkcoord_status zkcoord_once_new_with_options(const zkcoord_client *client,
  * fails or dies. With a negative timeout it waits at most until the next run is due, and with 0 not at all. A call up to a
  * minute before a scheduled time first waits for that time, if its timeout allows that.
  *
- * With a negative timeout, at most eight calls wait for one run of a recurring job, and the others skip it. Such a call takes
+ * With a negative timeout, a call skips a recurring job if eight others have waited for its run for 30 s. Such a call takes
  * over 10 s after a failure, and at once after a planned stop. Closing the client ends any wait for a recurring job with a
  * skip.
  *
@@ -4961,7 +4962,7 @@ typedef void (*zkcoord_decision_fn)(zkcoord_status status,
 ZKCOORD_API bool zkcoord_decision_allowed(const zkcoord_decision *decision);
 
 /**
- * Returns whether no server responded, so `on_unreachable` decided. The numbers are then only a guess.
+ * Returns whether no server responded, so `on_unreachable` decided, or the call timed out. The numbers then mean nothing.
  */
 ZKCOORD_API bool zkcoord_decision_degraded(const zkcoord_decision *decision);
 

@@ -450,8 +450,8 @@ public:
      * be called again. Throws Status::timeout if the server does not confirm it in time; the client is closed nevertheless.
      *
      * First it ends every run() and waits for the functions on other threads, for the grace period at most. A function that needs
-     * longer keeps its lock until it ends. It waits as long for a Guard that another live thread has acquired, and then frees that
-     * lock with a warning.
+     * longer keeps its lock until it ends. It waits as long for a Guard that another live thread has acquired, which keeps its
+     * lock until its release, or until this process asks for the lock again.
      */
     void close(Timeout timeout = {}) {
         call(zkcoord_client_close, timeout);

@@ -14,7 +14,7 @@ report=$logs/python${1:+-$1}.xml
 documents=("$package"/tests/test_{readme,docs,frameworks,migration,mixed_fencing}.py)
 # These depend on the interpreter: on its frames, signals, exit, fork, threads, asyncio, pickles and argument parser.
 interpreter=(
-    "$package"/tests/test_{advice,decorator,dropped_guards,exit,fork,once_exit,reentry,signals,subinterpreter,threads}.py
+    "$package"/tests/test_{advice,bare_guards,decorator,dropped_guards,exit,fork,once_exit,reentry,signals,subinterpreter,threads}.py
     "$package"/tests/{test_unfinished_work.py,aio,cli/test_generated_help.py,cli/test_interruption.py,cli/test_usage.py}
 )
 

@@ -1,6 +1,7 @@
 // A close waits for the guards from `acquire` once the process has been told to stop.
 
 import assert from 'node:assert/strict'
+import { setTimeout as sleep } from 'node:timers/promises'
 
 import { AcquireTimeoutError } from 'zkcoord'
 
@@ -34,7 +35,7 @@ for (const signal of ['SIGTERM', 'SIGINT'] as const) {
   })
 }
 
-unix(scenario)('a parked guard is freed after the grace period, and its release fails', async ({ hosts }) => {
+unix(scenario)('a parked guard is freed for its own process, and its release fails', async ({ hosts }) => {
   const { ended } = run(
     hosts,
     `
@@ -51,7 +52,7 @@ unix(scenario)('a parked guard is freed after the grace period, and its release 
   )
   const { output, errors } = await ended
   assert.equal(output, 'ERR_ZKCOORD_LOCK_LOST\n')
-  assert.match(errors, /was not released within the grace period/)
+  assert.match(errors, /freed by a close after the grace period/)
 })
 
 unix(scenario)('a turn that is reported within the grace period counts, without a warning', async (context) => {
@@ -78,6 +79,19 @@ scenario('without a signal, a close frees a guard at once', async ({ client, chi
   await own.close()
   assert.deepEqual(await children('/lock'), [])
   await guard.release()
+})
+
+scenario('without a signal, `await using` keeps its lock through a close', async ({ client, children }) => {
+  const own = await client({ gracePeriod: 100 })
+  {
+    await using _guard = await own.mutex('/lock').acquire()
+    await using turn = await own.once('/job').begin()
+    await own.close()
+    await sleep(500)
+    assert.deepEqual([(await children('/lock')).length, (await children('/job/lock')).length], [1, 1])
+    assert(turn.guard)
+  }
+  await eventually(async () => (await children('/lock')).length === 0, 'the release frees the lock')
 })
 
 const UNHANDLED = {

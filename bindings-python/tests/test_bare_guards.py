@@ -1,8 +1,11 @@
 """What a close does with guards outside ``with``, and with the block that calls it."""
 
 import asyncio
+import subprocess
+import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 import zkcoord
@@ -66,14 +69,64 @@ def test_a_step_keeps_its_lock_through_sigterm(sandbox: Sandbox, client: Client,
     client.mutex("/lock").acquire(TIMEOUT).release()
 
 
-def test_a_parked_guard_is_freed_with_a_warning(sandbox: Sandbox, caplog: pytest.LogCaptureFixture) -> None:
+def test_a_parked_guard_warns_and_is_freed_for_its_own_process(
+    sandbox: Sandbox, client: Client, caplog: pytest.LogCaptureFixture
+) -> None:
     with ThreadPoolExecutor(1) as pool:
-        with zkcoord.connect(sandbox.hosts, grace_period=0.2) as client:
-            guard = pool.submit(client.mutex("/lock").acquire).result()
-        sandbox.await_children("/lock", 0)
-    assert eventually(lambda: "was not released within the grace period" in caplog.text)
+        with zkcoord.connect(sandbox.hosts, grace_period=0.2) as closed:
+            guard = pool.submit(closed.mutex("/lock").acquire).result()
+        assert eventually(lambda: "its client is closed, but its guard was not released" in caplog.text)
+        assert len(sandbox.children("/lock")) == 1
+        client.mutex("/lock").try_acquire(TIMEOUT).release()
     with pytest.raises(zkcoord.LockLost, match="its client was closed"):
         guard.release()
+
+
+def test_a_parked_guard_is_freed_when_it_is_dropped(sandbox: Sandbox) -> None:
+    with ThreadPoolExecutor(1) as pool:
+        with zkcoord.connect(sandbox.hosts, grace_period=0.2) as client:
+            guards = []
+            pool.submit(lambda: guards.append(client.mutex("/lock").acquire())).result()
+        assert len(sandbox.children("/lock")) == 1
+        guards.clear()
+        sandbox.await_children("/lock", 0)
+
+
+CHILD = """
+import multiprocessing, signal, sys, time, zkcoord
+def work(hosts, form, ready):
+    client = zkcoord.connect(hosts, session_timeout=600)
+    signal.signal(signal.SIGTERM, lambda *_: (client.close(), sys.exit()))
+    global guard
+    guard = client.mutex(f"/{form}").acquire()
+    try:
+        ready.send(True)
+        while True:
+            time.sleep(0.01)
+    finally:
+        if form == "released":
+            guard.release()
+if __name__ == "__main__":
+    processes = multiprocessing.get_context(sys.argv[2])
+    for form in "released", "kept":
+        started, ready = processes.Pipe()
+        child = processes.Process(target=work, args=(sys.argv[1], form, ready))
+        child.start(), started.recv(), child.terminate(), child.join()
+        assert child.exitcode == 0
+"""
+
+
+@pytest.mark.unix("signals")
+@pytest.mark.parametrize("method", ["fork", "forkserver", "spawn"])
+def test_a_child_that_closes_in_its_handler_leaves_no_lock(
+    sandbox: Sandbox, tmp_path: Path, method: str
+) -> None:
+    (tmp_path / "parent.py").write_text(CHILD)
+    subprocess.run(
+        [sys.executable, tmp_path / "parent.py", sandbox.hosts, method], check=True, timeout=3 * TIMEOUT
+    )
+    for path in "/released", "/kept":
+        assert eventually(lambda path=path: not sandbox.children(path), 5), path
 
 
 def test_a_close_frees_its_own_guard_that_of_an_ended_thread_and_a_dropped_one(sandbox: Sandbox) -> None:

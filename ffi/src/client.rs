@@ -146,8 +146,9 @@ exported! {
     /// If the calling thread has announced one, the call returns with the locks still held, and the close continues when that
     /// function or the grace period ends. A task that zkcoord_set_thread_owner() names counts as a thread of its own.
     ///
-    /// It also waits for the guards that other live threads have acquired, for the grace period at most. Then it frees their
-    /// locks with a warning. The caller's own guards are lost at once.
+    /// It also waits for the guards that other live threads have acquired, for the grace period at most. One that takes longer
+    /// warns, and keeps its lock until its release, or until this process asks for the lock again. The caller's own guards are
+    /// lost at once.
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the client is closed nevertheless.
     fn zkcoord_client_close(client: *mut zkcoord_client, timeout_ms: i64) {

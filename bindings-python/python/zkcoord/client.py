@@ -313,9 +313,9 @@ class Client(
         waited for. A function on the main thread that calls it waits for no other thread, and a job is then told to
         stop at once. In asyncio, a task that an ``async with`` block awaits waits here for the whole grace period.
 
-        A guard outside ``with`` gets the grace period if another live thread or task has acquired it. So does the guard
-        that a signal handler interrupts, after this method has returned. Then its lock is freed with a warning, and its
-        release raises :class:`~zkcoord.LockLost`. Other such guards are lost at once.
+        A guard outside ``with`` keeps its lock until its release if another live thread or task has acquired it, or if
+        a signal handler has interrupted its code. After the grace period it warns, and is freed if it was dropped or
+        this process asks for the lock again. Other such guards are lost at once.
 
         At the exit of the interpreter, the same wait applies to locks that are not lost yet, and a running callback
         gets two more seconds. Ctrl-C ends that wait, but a second SIGTERM does not. ``os.execv()`` closes nothing.

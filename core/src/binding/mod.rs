@@ -19,7 +19,7 @@
 //!    blocks and functions around it, and `entered_by` is its task or thread. If that fails, release the guard and raise the error
 //!    without running the block. Otherwise the core counts the block as running until the guard is released.
 //!    Entering a started guard again only checks it, and the first exit releases it. A construct with no hook for its start, such as
-//!    JavaScript's `await using`, skips this step, and its guard stays *bare*.
+//!    JavaScript's `await using`, skips this step, and its guard stays *bare*. Call `note_scoped` for it.
 //! 3. **Run.** Keep the guard alive, and keep the id in a context that child tasks inherit. `within` lasts only for its closure, so
 //!    wrap each call that needs it. For an `Op`, wrap the call that creates it.
 //! 4. **Check.** A failed check (`check`, `is_held`, `loss`, `lease_remaining`) tells the program of the loss, and turns a lapse into
@@ -60,7 +60,7 @@
 //! been interrupted. Otherwise step 2 fails with `CLOSED`. If any uncaught error ends the process, as in Node, track the pending closes.
 //! Delay each `CLOSED` until they finish or the caller gives up, unless the caller is nested in running code.
 //!
-//! A bare guard gets the grace period unless its acquirer has ended, or is the closer (`locks/held/acquirer.rs`). The core knows threads,
+//! A bare guard keeps its lock unless its acquirer has ended, or is the closer (`locks/held/acquirer.rs`). The core knows threads,
 //! tokio's tasks and the innermost id of `within`. For tasks of your own, call `name_acquirer` on each new guard.
 //!
 //! Call `close` `within` the ids of the current task and of all enclosing code, inherited or not, or it may wait for its own caller.

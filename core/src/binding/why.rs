@@ -42,8 +42,8 @@ impl Origin {
 impl Guard {
     /// Records that the program has dropped the guard, which keeps its lock. Returns the place of its acquire, or an empty text.
     pub fn note_dropped(&self) -> String {
-        let call = self.hold().ok().and_then(|hold| hold.call());
-        call.inspect(|call| call.note_dropped()).map(|call| call.site()).unwrap_or_default()
+        let hold = self.hold().ok().inspect(|hold| hold.note_dropped());
+        hold.and_then(|hold| hold.call()).map(|call| call.site()).unwrap_or_default()
     }
 }
 

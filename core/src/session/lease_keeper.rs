@@ -71,6 +71,12 @@ pub(crate) trait TrackedNode: Any + fmt::Debug + Send + Sync {
     /// Waits until a node that [outlasts the close](TrackedNode::outlasts_close) may be deleted.
     fn unused(self: Arc<Self>) -> BoxFuture<'static, ()>;
 
+    /// Records whether the session of a closed client still has to delete the node (`orphans/closed_session.rs`).
+    fn set_delete_pending(&self, is_pending: bool);
+
+    /// Records that the session has expired after its client was closed.
+    fn note_late_expiry(&self);
+
     /// Notes that the node is being watched. Returns `false` if it was already.
     fn begin_watch(&self) -> bool;
 
@@ -92,8 +98,22 @@ pub(crate) trait TrackedNode: Any + fmt::Debug + Send + Sync {
     /// Notes that another client asks for the lock.
     fn request_revoke(&self);
 
-    /// Notes the version at which the node was read. A new one means that another client may have asked a question.
-    fn note_version(&self, version: i32);
+    /// Notes the version at which the node was read. A new one means that another client may have asked a question, so this returns
+    /// the answer.
+    fn note_version(&self, version: i32) -> Option<Reply>;
+}
+
+/// A holder's answer to `zkcoord why`, and the node that it goes into.
+pub(crate) struct Reply {
+    pub(crate) mailbox: String,
+    pub(crate) text: String,
+}
+
+impl Reply {
+    /// Ignores a failure. There is no mailbox if the asker has gone, or if the write was no question.
+    pub(super) async fn send(self, link: &Link) {
+        let _unanswered = link.set(&self.mailbox, self.text.as_bytes()).await;
+    }
 }
 
 /// The held nodes and the waiters of one session.
@@ -428,7 +448,9 @@ async fn set_watch(tracked: &dyn TrackedNode) -> Option<Result<Watch, WatchEvent
     drop(turn);
     match watched {
         Ok((entry, watch)) => {
-            tracked.note_version(entry.version);
+            if let Some(reply) = tracked.note_version(entry.version) {
+                spawn(async move { reply.send(&link).await });
+            }
             if REVOCATIONS.contains(&entry.data.as_slice()) {
                 tracked.request_revoke();
             }
@@ -463,6 +485,7 @@ impl Session {
             ephemerals: Arc::default(),
             link_state: tokio::sync::watch::Sender::new(LinkState::Unlinked),
             is_closed: AtomicBool::new(false),
+            contact_after_close: Default::default(),
             lease_keeper: LeaseKeeper::default(),
             lapses: Default::default(),
             lost_nodes: Default::default(),

@@ -1,10 +1,8 @@
-//! Gives the grace period of a close to the bare guards that may still be in use (`locks/held/acquirer.rs`).
+//! Decides which bare guards a close takes to be in use (`locks/held/acquirer.rs`), and gives them its grace period.
 //!
-//! 1. Such a guard keeps its nodes until its release, as a block does. That also holds if the close returns earlier.
+//! 1. Such a guard keeps its nodes until its release, as a block does (`locks/held/kept_guards.rs`).
 //! 2. The close counts it as running code, and tells it to stop (`running.rs`), unless its code cannot run during the close. Its
 //!    grace period then begins when the close has finished.
-//! 3. After the grace period, its nodes are freed with a warning, and its release fails. Keeping them would hang a program that has
-//!    merely parked the guard.
 
 use std::sync::Arc;
 
@@ -17,6 +15,7 @@ use crate::locks::guard::Admission;
 use crate::locks::held::HeldNode;
 use crate::locks::held::acquirer::{AtClose, Closer};
 use crate::locks::held::hold::Hold;
+use crate::locks::held::kept_guards::KeptGuard;
 use crate::locks::{Guard, unique_owner};
 use crate::session::TrackedNode;
 
@@ -31,7 +30,7 @@ pub(crate) fn keep_in_use(context: &Context, closer: &Closer) {
         let Some(acquirer) = hold.replace_acquirer(None) else { continue };
         match closer.decide(&acquirer) {
             AtClose::Free => {}
-            at_close => keep(context, hold, at_close, acquirer.thread()),
+            at_close => keep(context, &hold, at_close, acquirer.thread()),
         }
     }
 }
@@ -42,29 +41,31 @@ pub(crate) fn holds(context: &Context) -> Vec<Arc<Hold>> {
     nodes.into_iter().flatten().filter_map(HeldNode::of).flat_map(|node| node.holds()).collect()
 }
 
-fn keep(context: &Context, hold: Arc<Hold>, at_close: AtClose, thread: Option<u64>) {
-    let (node, supervisor) = (hold.held_node().clone(), context.supervisor().clone());
-    let kept = node.keep_for_bare_guard();
-    let registration = (at_close == AtClose::Wait).then(|| {
-        let mut code = Function::new(Kind::Bare, &hold, unique_owner(), true);
+/// Keeps the nodes of a guard until its release. `thread` is that of its acquirer.
+pub(super) fn keep(context: &Context, hold: &Arc<Hold>, at_close: AtClose, thread: Option<u64>) {
+    let (kept, supervisor) = (KeptGuard::new(context, hold, unique_owner()), context.supervisor().clone());
+    let mut registration = (at_close == AtClose::Wait).then(|| {
+        let mut code = Function::new(Kind::Bare, hold, unique_owner(), true);
         code.thread = thread;
         code.register(context)
     });
     let (until_release, released) = oneshot::channel::<()>();
     hold.attach(Box::new(until_release));
-    let grace = node.session().grace();
+    let grace = hold.held_node().session().grace();
     context.spawn(async move {
-        let overdue = async {
+        let unreleased = async {
             if at_close == AtClose::Keep {
                 supervisor.closed().await;
             }
             sleep(grace).await;
-            node.without_block().await;
+            kept.end_grace().await;
+            registration = None;
+            kept.free_when_dropped().await;
         };
         tokio::select! {
             biased;
             _ = released => {}
-            () = overdue => node.free_after_close(),
+            () = unreleased => {}
         }
         // In this order, because the close goes on as soon as the registration ends.
         drop(kept);

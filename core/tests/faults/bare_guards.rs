@@ -118,14 +118,37 @@ fn the_guards_of_the_closer_and_of_an_ended_thread_go_at_once() {
 }
 
 #[test]
-fn a_parked_guard_is_freed_after_the_grace_period_and_its_release_fails() {
+fn a_guard_keeps_its_lock_beyond_the_grace_period_and_its_release_waits_for_the_delete() {
     for acquire in WAYS {
         let sandbox = Sandbox::new();
         let client = connect(&sandbox, SHORT);
         let ((guard, _life), began) = (on_live_thread(&client, acquire), Instant::now());
         client.close().wait_for(TIMEOUT).unwrap().unwrap();
         assert!(began.elapsed() >= SHORT);
-        assert!(zkcoord_testkit::eventually(TIMEOUT, || nodes_left(&sandbox, &guard) == 0));
+        let answer = sandbox.client().ask_holder(guard.node()).timeout(TIMEOUT).wait().unwrap().unwrap();
+        let answer = String::from_utf8(answer).unwrap();
+        assert!(answer.contains("hold\tclosed\t") && answer.contains("bare_guards.rs:"), "{answer}");
+        thread::sleep(SHORT);
+        assert_eq!(nodes_left(&sandbox, &guard), guard.tokens().unwrap().len());
+        let released = Instant::now();
+        guard.release().wait().unwrap();
+        assert!(nodes_left(&sandbox, &guard) == 0 || released.elapsed() >= Duration::from_secs(1));
+    }
+}
+
+#[test]
+fn a_parked_guard_is_freed_when_its_process_asks_again_and_its_release_fails() {
+    for (way, asks_early) in (0..WAYS.len()).flat_map(|way| [(way, false), (way, true)]) {
+        let (acquire, is_try) = (WAYS[way], way == 1);
+        let sandbox = Sandbox::new();
+        let (client, other) = (connect(&sandbox, SHORT), sandbox.client());
+        let ((guard, _life), began) = (on_live_thread(&client, acquire), Instant::now());
+        let mut closing = client.close();
+        // A try would be refused during the grace period.
+        let outcome = closing.wait_for(if asks_early && !is_try { Duration::ZERO } else { TIMEOUT });
+        let _again = acquire(other);
+        assert!(began.elapsed() >= SHORT);
+        outcome.or_else(|| closing.wait_for(TIMEOUT)).unwrap().unwrap();
         let error = guard.release().wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::LockLost);
         assert!(error.to_string().contains("the grace period has passed"), "{error}");
@@ -133,7 +156,54 @@ fn a_parked_guard_is_freed_after_the_grace_period_and_its_release_fails() {
 }
 
 #[test]
-fn a_guard_keeps_its_grace_period_if_the_close_returns_earlier() {
+fn a_parked_guard_is_freed_only_for_the_same_lock_whatever_the_chroot() {
+    let (sandbox, elsewhere) = (Sandbox::new(), Sandbox::new());
+    let client = connect(&sandbox, SHORT);
+    let (guard, _life) = on_live_thread(&client, WAYS[0]);
+    client.close().wait_for(TIMEOUT).unwrap().unwrap();
+    drop(WAYS[0](elsewhere.client()));
+    assert_eq!(nodes_left(&sandbox, &guard), 1);
+    let without_chroot = Client::connect(shared().hosts()).wait().unwrap();
+    assert!(
+        without_chroot.mutex(sandbox.path("/lock")).try_acquire().timeout(TIMEOUT).wait().unwrap().is_some()
+    );
+}
+
+#[test]
+fn a_guard_that_is_granted_during_a_close_keeps_its_lock_too() {
+    let sandbox = Sandbox::new();
+    let client = connect(&sandbox, Duration::from_secs(3));
+    let block = granted(&mut client.mutex("/block").acquire());
+    block.start_block(unique_owner(), unique_owner()).unwrap();
+    let mut closing = client.close();
+    assert!(closing.wait_for(Duration::ZERO).is_none());
+    let (guard, _life) = on_live_thread(&client, WAYS[0]);
+    drop(block);
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
+    thread::sleep(SHORT);
+    assert_eq!(nodes_left(&sandbox, &guard), 1);
+    guard.release().wait().unwrap();
+    sandbox.await_children("/lock", 0);
+}
+
+#[test]
+fn a_guard_is_told_to_stop_only_after_the_blocks() {
+    let sandbox = Sandbox::new();
+    let client = connect(&sandbox, LONG);
+    let (guard, _life) = on_live_thread(&client, WAYS[0]);
+    let block = granted(&mut client.mutex("/block").acquire());
+    block.start_block(unique_owner(), unique_owner()).unwrap();
+    let mut closing = client.close();
+    assert!(is_waiting(&mut closing));
+    assert!(!block.is_held() && guard.is_held());
+    drop(block);
+    assert_eq!(guard.lost().timeout(TIMEOUT).wait().unwrap(), Loss::Resigned);
+    drop(guard);
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
+}
+
+#[test]
+fn a_guard_keeps_its_lock_if_the_close_returns_earlier() {
     let interrupt = |client: &Client| {
         let mut closer = Closer::current();
         (closer.follows_signal, closer.blocks_thread) = (true, true);

@@ -72,18 +72,32 @@ fn a_deleted_node_is_counted_after_a_drop_and_while_it_lingers() {
 }
 
 #[test]
-fn an_expiry_that_is_found_after_the_release_is_counted() {
-    let sandbox = Sandbox::new();
-    let proxy = sandbox.proxy();
-    let client = sandbox.short_client_through(&proxy);
-    let guard = granted(&mut client.mutex("/lock").acquire());
-    proxy.refuse(true);
-    proxy.cut();
-    sandbox.await_children("/lock", 0);
-    release(&guard).unwrap();
-    assert_eq!(losses(&client), 0);
-    proxy.refuse(false);
-    assert!(eventually(TIMEOUT, || losses(&client) == 1));
+fn a_release_fails_if_no_server_has_answered_for_the_session_timeout() {
+    for is_closed in [false, true] {
+        let sandbox = Sandbox::new();
+        let proxy = sandbox.proxy();
+        let client = sandbox.short_client_through(&proxy);
+        let [guards, checked] = ["/a", "/b"].map(|directory| acquire_all(&client, directory));
+        if is_closed {
+            guards.iter().for_each(Guard::note_scoped);
+            client.close().timeout(TIMEOUT).wait().unwrap();
+        }
+        proxy.refuse(true);
+        proxy.cut();
+        sandbox.await_children("/a/0", 0);
+        // The servers count from the last message that they have received, which precedes the client's.
+        std::thread::sleep(Duration::from_millis(500));
+        std::thread::scope(|scope| {
+            for guards in guards.chunks(1) {
+                scope.spawn(|| assert_reported_once(guards, "another client may have held it"));
+            }
+        });
+        for guard in checked {
+            assert!(!guard.is_held());
+            release(&guard).unwrap();
+        }
+        assert!(is_closed || losses(&client) == 2 * LOCKS.len() as u64, "{}", losses(&client));
+    }
 }
 
 #[test]

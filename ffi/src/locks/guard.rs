@@ -265,7 +265,7 @@ exported! {
     ///
     /// Fails with ZKCOORD_STATUS_TIMEOUT if the server does not confirm it in time; the release continues in the
     /// background. Fails with ZKCOORD_STATUS_LOCK_LOST if no check or callback has reported that the session has expired, the node
-    /// was deleted, or max_hold has passed; the guard is released all the same.
+    /// was deleted, max_hold has passed, or no server has answered for a session timeout; the guard is released all the same.
     fn zkcoord_guard_release(guard: *mut zkcoord_guard, timeout_ms: i64) {
         // SAFETY: borrowed for the call.
         timed(unsafe { given_mut("guard", guard) }?.guard.release(), timeout_ms)

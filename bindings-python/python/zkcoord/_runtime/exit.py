@@ -5,11 +5,14 @@
    print ``ClosedError`` or ``LockLost``. Only ``KeyboardInterrupt`` ends the grace period early.
 2. Refuse further callbacks, and wait for one that is running.
 
-A child of ``fork()`` does none of this to the clients of its parent.
+A child of ``fork()`` does none of this to the clients of its parent. A child of ``multiprocessing`` skips exit
+handlers, so it takes these steps at its end if it has closed a client, whose session may outlast the close.
 """
 
 import atexit
+import functools
 import os
+import sys
 import threading
 
 from zkcoord import _zkcoord
@@ -40,6 +43,24 @@ def _at_exit() -> None:
         cooperative.flush()  # a thread may be waiting for its callback of a loss
         _zkcoord.stop_callbacks()
         cooperative.flush()
+
+
+def _at_end_of_child() -> None:
+    # Before Python 3.13, multiprocessing waits for the other threads only after its finalizers.
+    if all(thread.daemon or thread is threading.main_thread() for thread in threading.enumerate()):
+        _at_exit()
+
+
+@functools.cache
+def _register_in_child(_pid: int) -> None:
+    """Registers the finalizer once in each process. It runs last, because the program's own may still use a client."""
+    sys.modules["multiprocessing.util"].Finalize(None, _at_end_of_child, exitpriority=-sys.maxsize)
+
+
+def note_close() -> None:
+    """Notes that a client is being closed."""
+    if "multiprocessing.util" in sys.modules and sys.modules["multiprocessing"].parent_process():
+        _register_in_child(os.getpid())
 
 
 def install() -> None:

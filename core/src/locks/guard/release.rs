@@ -21,13 +21,14 @@ use crate::runtime::ProcessBound;
 use crate::session::{Loss, TrackedNode};
 use crate::util::few::Few;
 
-/// How long a release waits to learn whether its session has expired. A process that was paused learns that at once.
+/// How long a release waits to learn whether its session has expired. A process that was paused learns that at once. It is
+/// also the wait for a delete after a close.
 const MAX_DOUBT_WAIT: Duration = Duration::from_secs(1);
 
 impl Guard {
     /// Releases the lock and waits until the server has confirmed it. May be called again. Returns at once while another guard
     /// still shares the lock, or if the lock is [handed over](crate::Mutex::handoff) or [stays](crate::Mutex::linger) with this
-    /// client. It stops waiting when the lease ends.
+    /// client. It stops waiting when the lease ends, and waits a second at most once its client is closed.
     ///
     /// Release a lost guard too, or drop it: after an outage that the session has survived, its lock stays until then.
     ///
@@ -36,8 +37,8 @@ impl Guard {
     /// quarter of a second); the release goes on in the background. `FORKED` in a child of fork().
     ///
     /// `LOCK_LOST` if another client can have had the lock, and no check or listener has reported that: the session has expired, the
-    /// node was deleted, or `max_hold` or the grace period of a close has passed. The guard is released all the same. If the session may
-    /// have expired, the call asks the servers for a second, and succeeds without a response.
+    /// node was deleted, `max_hold` has passed, or this process has taken the lock again after a close. It also fails if no server has
+    /// answered for a session timeout, and none answers within another second. The guard is released all the same.
     ///
     /// # Cancel safety
     /// The lock is released even if the operation is dropped after its start.
@@ -114,8 +115,14 @@ fn end_holds(
         let _background = delete(context, unused);
         return Err(loss);
     }
+    let outlasting =
+        holds.iter().map(|hold| hold.held_node()).filter(|it| it.is_delete_pending() && !it.has_guards());
+    let outlasting: Vec<_> = outlasting.cloned().collect();
     match unaware.first() {
-        Some(node) if node.session().may_have_expired() => {
+        first if !outlasting.is_empty() => {
+            Ok(Some(await_deletes(context, outlasting, first.cloned(), doubt_wait)))
+        }
+        Some(node) if node.session().may_have_expired() && !node.session().is_closed() => {
             let deletion = delete_and_report(context, unused, true);
             Ok(Some(ask_servers(context, node.clone(), doubt_wait, deletion)))
         }
@@ -123,7 +130,27 @@ fn end_holds(
     }
 }
 
-/// Answers with `LOCK_LOST` if the servers say within `wait` that the session of `node` has expired.
+/// Waits up to `wait` for the deletes of nodes that have outlasted their client, because the process may end without its exit handlers.
+/// Answers with `LOCK_LOST` if the session may have expired, and the program is `unaware` of a loss.
+fn await_deletes(
+    context: &Context,
+    nodes: Vec<Arc<HeldNode>>,
+    unaware: Option<Arc<HeldNode>>,
+    wait: Duration,
+) -> Answer<()> {
+    let (sender, answer) = oneshot::channel();
+    context.spawn(async move {
+        let _unconfirmed = timeout(wait, join_all(nodes.iter().map(|node| node.pending_delete()))).await;
+        let loss = unaware.and_then(|node| {
+            let is_doubtful = node.session().may_have_expired_after_close();
+            node.certain_loss().or_else(|| is_doubtful.then(|| node.unseen(Loss::LeaseEnded)))
+        });
+        report(sender, Ok(loss));
+    });
+    answer.into()
+}
+
+/// Answers with `LOCK_LOST` if the servers say within `wait` that the session of `node` has expired, or if none answers.
 fn ask_servers(
     context: &Context,
     node: Arc<HeldNode>,
@@ -138,6 +165,9 @@ fn ask_servers(
             pin!(async { node.session().confirm().await.err().and_then(|_| node.certain_loss()) });
         match timeout(wait, &mut asking).await {
             Ok(loss) => report(sender, Ok(loss)),
+            Err(_) if node.session().may_have_expired() => {
+                report(sender, Ok(Some(node.unseen(Loss::LeaseEnded))))
+            }
             Err(_) => {
                 drop(sender.send(Ok(())));
                 asking.await.iter().for_each(UnseenLoss::warn);

@@ -1,7 +1,9 @@
 //! Decides what a close does with a bare guard, from who has acquired the guard and who closes the client.
 //!
 //! No block shows whether such a guard is in use. So a close assumes that it is, unless its acquirer has ended or is the closer itself.
+//! A *scoped* guard, which its language releases at the end of a scope, is always in use.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 
 use tokio::task;
@@ -15,6 +17,7 @@ pub(crate) struct Acquirer {
     /// The id of its thread, for as long as that thread lives.
     thread: Weak<u64>,
     task: Task,
+    is_scoped: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +43,7 @@ pub struct Closer {
     /// No other code of this thread runs until the close returns.
     pub blocks_thread: bool,
     /// The ids that have not ended, from a binding that calls [`name_acquirer`](crate::Guard::name_acquirer) for each guard.
-    pub live_ids: Option<Vec<u64>>,
+    pub live_ids: Option<BTreeSet<u64>>,
 }
 
 /// What a close does with a bare guard.
@@ -49,7 +52,7 @@ pub(crate) enum AtClose {
     Free,
     /// Waits for its release, for the grace period at most.
     Wait,
-    /// Returns without a wait, because the guard's code can only go on afterwards. Its node stays for the grace period.
+    /// Returns without a wait, because the guard's code can only go on afterwards, or may be the closer. Its node stays.
     Keep,
 }
 
@@ -64,11 +67,16 @@ impl Acquirer {
         Acquirer {
             thread: THREAD.try_with(Arc::downgrade).unwrap_or_default(),
             task: task.unwrap_or(Task::None),
+            is_scoped: false,
         }
     }
 
     pub(crate) fn name(&mut self, id: u64) {
         self.task = Task::Named(id);
+    }
+
+    pub(crate) fn note_scoped(&mut self) {
+        self.is_scoped = true;
     }
 
     /// Returns the id of its thread, unless that has ended.
@@ -103,7 +111,7 @@ impl Closer {
             (Task::None, None) => (acquirer.thread().is_none(), shares_thread && self.task.is_none()),
         };
         if has_ended || is_own && !self.follows_signal {
-            AtClose::Free
+            if acquirer.is_scoped { AtClose::Keep } else { AtClose::Free }
         } else if shares_thread && self.blocks_thread {
             AtClose::Keep
         } else {
@@ -122,13 +130,15 @@ mod tests {
     fn a_close_frees_only_the_guards_of_its_caller_and_of_code_that_has_ended() {
         let other_thread = Arc::new(0);
         let own = Acquirer::current();
-        let elsewhere = Acquirer { thread: Arc::downgrade(&other_thread), task: Task::None };
+        let elsewhere =
+            Acquirer { thread: Arc::downgrade(&other_thread), task: Task::None, is_scoped: false };
+        let scoped = Acquirer { is_scoped: true, ..own.clone() };
         let ended = std::thread::spawn(Acquirer::current).join().unwrap();
         let [task, sibling, ended_task] = [1, 2, 3].map(|id| within([id], Acquirer::current));
 
         let thread = Closer::current();
         let after_signal = Closer { follows_signal: true, ..thread.clone() };
-        let in_loop = Closer { live_ids: Some(vec![1, 2]), ..within([1], Closer::current) };
+        let in_loop = Closer { live_ids: Some([1, 2].into()), ..within([1], Closer::current) };
         let blocking = Closer { blocks_thread: true, ..in_loop.clone() };
         let handler = Closer { follows_signal: true, ..blocking.clone() };
         let table = [
@@ -136,6 +146,8 @@ mod tests {
             (&thread, &ended, Free),
             (&thread, &elsewhere, Wait),
             (&thread, &task, Wait),
+            (&thread, &scoped, Keep),
+            (&after_signal, &scoped, Wait),
             (&after_signal, &own, Wait),
             (&after_signal, &ended, Free),
             (&in_loop, &task, Free),

@@ -4,21 +4,26 @@ use super::hold::Hold;
 use super::{HeldNode, HoldState};
 use crate::locks::why::answer::Asked;
 use crate::locks::why::{Origin, Site};
+use crate::session::Reply;
 
 impl HeldNode {
-    /// Answers if the node has been written since it was last read, because that is how another client asks.
-    pub(super) fn answer_if_written(&self, version: i32) {
+    /// Returns the answer if the node has been written since it was last read, because that is how another client asks.
+    pub(super) fn answer_if_written(&self, version: i32) -> Option<Reply> {
         if std::mem::replace(&mut self.state.lock().version, version) == version {
-            return;
+            return None;
         }
         let state = match self.state() {
+            _ if self.session.is_closed() => "closed",
             HoldState::Lost(_) if self.is_resigning() => "stopping",
             HoldState::Lost(_) => "lost",
             HoldState::Held | HoldState::Released => "held",
         };
         let (session, node, holds) = (self.session.clone(), self.node.clone(), self.holds());
         let holders = holds.iter().filter_map(|hold| hold.call()).collect();
-        Asked { session, node, since: self.since, state, has_guards: !holds.is_empty(), holders }.answer();
+        Some(
+            Asked { session, node, since: self.since, state, has_guards: !holds.is_empty(), holders }
+                .answer(),
+        )
     }
 }
 

@@ -62,10 +62,19 @@ impl HeldNode {
         }
     }
 
-    /// Warns that a close frees this node although its bare guard may still be in use.
+    /// Warns that a bare guard keeps this node beyond the grace period of a close.
+    pub(super) fn warn_of_kept_lock(&self) {
+        const MESSAGE: &str = "its client is closed, but its guard was not released within the grace period; other clients wait \
+                               until you release it, or the process ends";
+        let node = self.node.clone();
+        tracing::warn!(node = &*node, "{MESSAGE}");
+        callback::dispatch(move || stderr::print(&node, MESSAGE));
+    }
+
+    /// Warns that this node is freed although its bare guard may still be in use.
     pub(super) fn warn_of_freed_guard(&self) {
-        const MESSAGE: &str = "freed by a close, because its guard was not released within the grace period; release it before \
-                               the close, or raise the grace period if its code takes longer";
+        const MESSAGE: &str = "freed by a close after the grace period, because its guard was dropped, or this process has asked for \
+                               the lock again; release the guard before the close";
         let node = self.node.clone();
         tracing::warn!(node = &*node, "{MESSAGE}");
         callback::dispatch(move || stderr::print(&node, MESSAGE));

@@ -12,6 +12,7 @@ use super::own_node::{NodeState, OwnNode};
 use super::position::is_sequence_exhausted;
 use super::{Interruption, LockAttempt, State, View};
 use crate::locks::acquire::Attempt;
+use crate::locks::held::kept_guards;
 use crate::locks::standing::Standing;
 use crate::locks::succession::{GrantReceiver, OwnPositions, Successions};
 use crate::op::AcquireCall;
@@ -127,6 +128,7 @@ impl LockAttempt {
         };
         // Delete this client's lost nodes first, so that the attempt does not queue behind them.
         drop(session.delete_lost_in(link, &self.directory));
+        self.taking_back = kept_guards::take_back(&self.context, session, link, &self.directory);
         let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
         let search = self.search.take();
         self.created_directories = 0;

@@ -61,6 +61,7 @@ use crate::locks::succession::{GrantReceiver, OwnPosition};
 use crate::locks::wait_reason::WaitReason;
 use crate::op::{CallOptions, Retry};
 use crate::path::{ZnodePath, name_of};
+use crate::runtime::OwnedTask;
 use crate::session::{Fault, Names, Refusal, Search, Session, SharedListing, Waiting};
 
 pub(crate) use blocker::{Blocker, identity, is_connected};
@@ -97,6 +98,8 @@ pub(crate) struct LockAttempt {
     /// `false` if the attempt takes no part in succession, because each of its standings must come from a listing.
     has_succession: bool,
     blocker: Arc<Blocker>,
+    /// The task that frees the guards which a close of this process has kept at this lock.
+    taking_back: Option<OwnedTask>,
 }
 
 /// The reason for leaving one session's queue without the lock.
@@ -205,6 +208,7 @@ impl LockAttempt {
             options: None,
             has_succession: kind != Kind::Read,
             blocker: Arc::default(),
+            taking_back: None,
         }
     }
 

@@ -3,7 +3,8 @@
 //! 1. The session ends for the program, as at any close. Its ephemeral nodes are noted first, including those whose creates have
 //!    no response yet (`link/ephemerals.rs`).
 //! 2. The supervisor resumes it on a new link. After a quorum sync, the nodes that no code needs are deleted, and the close returns.
-//! 3. Each other node is deleted when its code ends. After the last, or at the exit of the process, the session is closed.
+//! 3. Each other node is deleted when its code ends, and answers `zkcoord why` until then. After the last, or at the exit of the
+//!    process, the session is closed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -31,10 +32,19 @@ impl ClosedSession {
         if in_use.is_empty() {
             return None;
         }
+        in_use.iter().for_each(|node| node.set_delete_pending(true));
         let paths: BTreeSet<&str> = in_use.iter().map(|node| &**node.node()).collect();
         let mut others = session.ephemerals.known_nodes();
         others.retain(|node| !paths.contains(&*node.path));
         Some(ClosedSession { in_use, others })
+    }
+
+    /// Notes the link on which the session goes on, or `None` if it has expired.
+    pub(in crate::session) fn note_link(&self, link: Option<&Link>) {
+        match link {
+            Some(link) => *self.in_use[0].session().contact_after_close.lock() = Some(link.contact().clone()),
+            None => self.in_use.iter().for_each(|node| node.note_late_expiry()),
+        }
     }
 
     /// Waits until no code needs any node.
@@ -67,14 +77,45 @@ impl ClosedSession {
     /// Deletes each remaining node when its code ends (step 3). Fails if the link ends.
     pub(in crate::session) async fn delete_when_unused(&self, link: &Link) -> Result<(), Fault> {
         let deletes = self.in_use.iter().map(|node| async move {
-            node.clone().unused().await;
-            delete_owned(link, node.node()).await
+            tokio::select! {
+                biased;
+                () = node.clone().unused() => {}
+                Err(fault) = answer_questions(link, &**node) => return Err(fault),
+            }
+            delete_owned(link, node.node()).await.inspect(|()| node.set_delete_pending(false))
         });
         try_join_all(deletes).await.map(drop)
     }
 }
 
+impl Drop for ClosedSession {
+    fn drop(&mut self) {
+        self.in_use.iter().for_each(|node| node.set_delete_pending(false));
+    }
+}
+
+/// Answers `zkcoord why` until the node is gone. Fails if the link ends.
+async fn answer_questions(link: &Link, node: &dyn TrackedNode) -> Result<(), Fault> {
+    loop {
+        let turn = node.session().watch_permit().await;
+        let Some((entry, mut watch)) = ignore_refusal(link.watch_entry(node.node()).await)? else {
+            return Ok(());
+        };
+        drop(turn);
+        if let Some(reply) = node.note_version(entry.version) {
+            reply.send(link).await;
+        }
+        watch.wait().await;
+    }
+}
+
 impl Session {
+    /// Returns whether the session outlasts its client, and no server has sent anything for its whole timeout.
+    pub(crate) fn may_have_expired_after_close(&self) -> bool {
+        let contact = self.contact_after_close.lock();
+        contact.as_ref().is_some_and(|contact| contact.last_received().elapsed() > self.timeout())
+    }
+
     /// Returns the nodes that are held, or lost and not deleted yet. One that is just being lost may be listed twice.
     pub(crate) fn tracked_nodes(&self) -> Vec<Arc<dyn TrackedNode>> {
         let mut nodes = self.lease_keeper.tracked_nodes();

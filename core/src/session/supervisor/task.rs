@@ -173,6 +173,12 @@ impl Supervisor {
         // Go on over a new link. Tasks that still have the old one must fail, or a member would join its group again.
         let mut link = last.clone();
         link.cut();
+        nodes.note_link(Some(&link));
+        let resume = async |link: &Link, backoff: &mut Backoff| {
+            let next = self.reconnect(link, backoff).await;
+            nodes.note_link(next.as_deref());
+            next
+        };
         let (mut backoff, mut is_exiting) =
             (Backoff::without_spread(link.session_timeout()), self.is_exiting.subscribe());
         let mut is_over =
@@ -189,7 +195,7 @@ impl Supervisor {
             let next = tokio::select! {
                 biased;
                 _ = &mut is_over => break,
-                next = self.reconnect(&link, &mut backoff) => next,
+                next = resume(&link, &mut backoff) => next,
                 never = deleting.inspect_err(|_| link.cut()).then(|_| pending()) => never,
                 never = &mut is_late => never,
             };
@@ -197,7 +203,7 @@ impl Supervisor {
             std::mem::replace(&mut link, next).cut();
         }
         match link.has_ended() {
-            true => close_when_reconnected(link.session_id(), self.reconnect(&link, &mut backoff)).await,
+            true => close_when_reconnected(link.session_id(), resume(&link, &mut backoff)).await,
             false => close(&link).await,
         }
     }
