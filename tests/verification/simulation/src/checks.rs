@@ -37,7 +37,9 @@ checks! {
     // run.rs
     NoTaskIsLeft, NoNodeIsLeft, NoDirectoryIsLeft, NoWatchIsLeft, WriteGetsItsOwnResponse,
     // bare_guards.rs
-    BareGuardGetsItsGrace, BareGuardGoesAfterItsGrace, CloseWaitsOnlyForOtherCode, FreedGuardReportsItsLoss,
+    BareGuardKeepsItsLock, BareGuardGoesWithItsCode, CloseWaitsOnlyForOtherCode, FreedGuardReportsItsLoss,
+    UnusedGuardIsFreed, HostGetsItsLockBack, ReleaseAfterACloseDeletes, ClosedHolderAnswers,
+    BlockFinishesBeforeABareGuardStops, BareGuardIsToldToStop,
     // call_order.rs
     OrderOfCalls,
     // coincidences.rs
@@ -49,7 +51,7 @@ checks! {
     ReconnectingSettles, ReplacedLeaderLosesNothing, ShortGapNeedsNoFallback, FallbackIsImmediate,
     AttemptsAreBounded, IdleSessionOutlastsAnEmptyServer, OneConnectionIsLeft, SlowAttemptHoldsUpNoOther,
     // contention.rs
-    ContentionIsNoOutage, FloodedLimitIsKept, OneOfTwoTriesWins,
+    ContentionIsNoOutage, TimeoutIsDegraded, FloodedLimitIsKept, OneOfTwoTriesWins,
     // controlled_jobs.rs
     NoStartWhilePaused, TriggerIsNotDoubled, TriggerIsNotLost, TriggerWakesAReplica, AttemptsAreLimited,
     AttemptsBackOff, RunKnowsItsTime, TriggeredRunSurvivesAStop, UnsuccessfulRunIsVisible,
@@ -88,7 +90,7 @@ checks! {
     JobRunsOnlyWhenDue, RunningJobIsLocked,
     // overruns.rs
     ClosedClientKeepsOnlyNodesInUse, SessionEndsAfterItsCode, LostBareMutexYields, ReleaseInventsNoLoss,
-    ReleaseReportsAnUnseenLoss,
+    ReleaseReportsAnUnseenLoss, CloseRequestIsSent,
     // owners.rs
     OwnersDoNotShare, HeldLockIsJoined, WaitForItselfIsRefused, ReentryFailsForACause, NestedCallKeepsItsToken,
     // paid_api.rs
@@ -115,6 +117,8 @@ checks! {
     BadShardStopsNoOther, BadShardIsRetried, AllWorkResumes, EndingRunStartsNothing, LastCheckpointIsStored,
     OnlyFailuresAreReported, RetryBacksOff, RunEndsForItsReason, EveryFailureIsReported,
     RunWaitsForItsFunctions,
+    // standbys.rs
+    FleetStandsBy, PollerGetsNoPlace, StandbyTakesOver, StandbysLearnOfTheSuccess,
     // served_jobs.rs
     ServedRunsDoNotOverlap, ServedTimeRunsOnce, NewScheduleWaits, ServeOutlivesFaults, ServedJobKeepsRunning,
     // shards.rs

@@ -44,6 +44,7 @@ mod served_jobs;
 mod shards;
 mod short_lived;
 pub mod span;
+mod standbys;
 mod stops;
 mod striped_counter;
 mod tenures;

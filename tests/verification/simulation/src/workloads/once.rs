@@ -330,6 +330,9 @@ impl Workload for Jobs {
                 }
                 self.check_runs(number, &history);
             }
+            if chance(0.3) {
+                super::standbys::stage(caller).await;
+            }
         }
         .boxed()
     }

@@ -2,8 +2,10 @@
 //! listens to it meanwhile. `tenures.rs` checks how long the nodes stay. Furthermore:
 //!
 //! 1. A session that outlasts its closed client keeps only the nodes of running code, and ends after the last.
-//! 2. A bare mutex that was lost in a lapse yields to its own requester. One with a block does not.
-//! 3. A release fails with `LOCK_LOST` only if the lock was lost before it, and always if nothing else has reported a certain loss.
+//! 2. A bare mutex that was lost in a lapse yields to its own requester. One with a block does not. A reentrant one stays if its
+//!    requester gives up before the lapse ends, because that may be a nested call whose caller still needs the lock.
+//! 3. A release fails with `LOCK_LOST` only if the lock was lost before it or no server answers, and always if nothing else has reported a
+//!    certain loss.
 
 use std::convert::Infallible;
 
@@ -156,8 +158,9 @@ impl Overruns {
                 tenure.limit(0);
             }
             let again = caller.call_with("again", acquire(), Patience::Timeout(1000)).await;
+            let has_given_up = matches!(&again, Some(Err(error)) if error.is_unreachable());
             drop(value(again, &[ErrorCode::WouldDeadlock, ErrorCode::LockLost]));
-            if is_bare {
+            if is_bare && !(self.recipe == Recipe::Reentrant && has_given_up) {
                 let has_yielded = soon(caller, || existing(caller, &nodes_of(&guard)) == 0).await;
                 check!(LostBareMutexYields, has_yielded, "{}", guard.node());
             }
@@ -278,9 +281,13 @@ async fn release(caller: &Caller, guard: &Guard, events: &Events, is_bare: bool)
     let is_freed_by_close = is_bare && caller.closed.get().is_some_and(|closed| began >= closed + grace);
     let outcome = caller.call_with("release", guard.release(), Patience::Unlimited).await;
     let reports_loss = matches!(&outcome, Some(Err(error)) if error.code() == ErrorCode::LockLost);
+    let is_in_doubt = !caller.is_calm_since(began)
+        && matches!(&outcome, Some(Err(error)) if error.message().contains("no server has answered"));
     value(outcome, &[ErrorCode::LockLost]);
     // Without a lease, a client cannot tell whether its session has expired just before the release or during it.
-    if was_certain || had_nodes && has_session(session) && !events.has_max_hold && !is_freed_by_close {
+    if was_certain
+        || had_nodes && has_session(session) && !events.has_max_hold && !is_freed_by_close && !is_in_doubt
+    {
         check!(ReleaseInventsNoLoss, !reports_loss, "{}", guard.node());
     } else if !had_session && can_know && !events.was_watched && !caller.is_closing() {
         check!(ReleaseReportsAnUnseenLoss, reports_loss || was_stopped, "{}", guard.node());
