@@ -441,7 +441,7 @@ def test_a_bad_answer_is_refused(data, message):
 
 PRIVATE = """
 async def work(other):
-    login = dict(auth=("digest", "clinic:secret"))
+    login = dict(auth=("digest", "clinic:secret"), acl="open")
     async with aio.connect(sys.argv[1], **login) as private:
         async def hold():
             async with other.mutex("/lock"):

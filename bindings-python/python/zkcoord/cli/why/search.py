@@ -181,7 +181,7 @@ class _Search:
         except AcquireTimeout:
             # Blame the holder only if the server still responds. Otherwise this read fails.
             self._client.value(node).get(stale=True, timeout=self._timeout)
-            causes = "it is frozen, disconnected or closed, or its zkcoord is older than 0.3.0"
+            causes = "it is frozen or disconnected, or its zkcoord is too old"
             raise BadAnswer(f"no answer in {PATIENCE:g} s: {causes}") from None
 
     def _reason_not_to_ask(self, holder: Holder, lock: Lock) -> str | None:
