@@ -129,6 +129,22 @@ def test_a_child_that_closes_in_its_handler_leaves_no_lock(
         assert eventually(lambda path=path: not sandbox.children(path), 5), path
 
 
+def test_a_spawned_child_keeps_its_clients_for_its_exit_handlers(
+    sandbox: Sandbox, client: Client, tmp_path: Path
+) -> None:
+    program = """
+import atexit, multiprocessing, sys, zkcoord
+def work(hosts):
+    atexit.register(zkcoord.connect(hosts).counter("/exits").increment)
+    zkcoord.connect(hosts).close()
+if __name__ == "__main__":
+    multiprocessing.get_context("spawn").Process(target=work, args=[sys.argv[1]]).start()
+"""
+    (tmp_path / "parent.py").write_text(program)
+    subprocess.run([sys.executable, tmp_path / "parent.py", sandbox.hosts], check=True, timeout=3 * TIMEOUT)
+    assert client.counter("/exits").get() == 1
+
+
 def test_a_close_frees_its_own_guard_that_of_an_ended_thread_and_a_dropped_one(sandbox: Sandbox) -> None:
     with ThreadPoolExecutor(1) as pool, zkcoord.connect(sandbox.hosts, grace_period=LONG) as client:
         with pytest.warns(RuntimeWarning, match="was never released"):

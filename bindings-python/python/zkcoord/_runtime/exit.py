@@ -5,8 +5,8 @@
    print ``ClosedError`` or ``LockLost``. Only ``KeyboardInterrupt`` ends the grace period early.
 2. Refuse further callbacks, and wait for one that is running.
 
-A child of ``fork()`` does none of this to the clients of its parent. A child of ``multiprocessing`` skips exit
-handlers, so it takes these steps at its end if it has closed a client, whose session may outlast the close.
+A child of ``fork()`` does none of this to the clients of its parent. A child that ``multiprocessing`` has forked
+skips exit handlers, so it takes these steps at its end if it has closed a client, whose session may outlast the close.
 """
 
 import atexit
@@ -59,7 +59,11 @@ def _register_in_child(_pid: int) -> None:
 
 def note_close() -> None:
     """Notes that a client is being closed."""
-    if "multiprocessing.util" in sys.modules and sys.modules["multiprocessing"].parent_process():
+    if "multiprocessing.util" not in sys.modules:
+        return
+    processes = sys.modules["multiprocessing"]
+    # A spawned child runs its exit handlers, which may still use a client.
+    if processes.parent_process() and processes.get_start_method(allow_none=True) != "spawn":
         _register_in_child(os.getpid())
 
 
