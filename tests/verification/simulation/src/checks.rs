@@ -51,7 +51,7 @@ checks! {
     ReconnectingSettles, ReplacedLeaderLosesNothing, ShortGapNeedsNoFallback, FallbackIsImmediate,
     AttemptsAreBounded, IdleSessionOutlastsAnEmptyServer, OneConnectionIsLeft, SlowAttemptHoldsUpNoOther,
     // contention.rs
-    ContentionIsNoOutage, TimeoutIsDegraded, FloodedLimitIsKept, OneOfTwoTriesWins,
+    ContentionIsNoOutage, FloodedLimitIsKept, OneOfTwoTriesWins,
     // controlled_jobs.rs
     NoStartWhilePaused, TriggerIsNotDoubled, TriggerIsNotLost, TriggerWakesAReplica, AttemptsAreLimited,
     AttemptsBackOff, RunKnowsItsTime, TriggeredRunSurvivesAStop, UnsuccessfulRunIsVisible,

@@ -71,19 +71,12 @@ async fn flood(caller: &Caller) {
             let (limiter, mut grants) = (limiter.on_unreachable(OnUnreachable::Allow), Vec::new());
             while world::now() < end {
                 let is_granted = if chance(0.8) {
-                    let began = world::now();
                     let check = worker.call_with("check", limiter.check(1), Patience::Timeout(timeout)).await;
                     let decision = check.and_then(Result::ok);
                     // A call that loses to the others until its timeout is degraded, but never allowed.
                     check!(
                         ContentionIsNoOutage,
                         decision.is_some_and(|it| !(it.degraded && it.allowed)),
-                        "{decision:?}"
-                    );
-                    let has_timed_out = timeout > 0 && world::now() > began + timeout;
-                    check!(
-                        TimeoutIsDegraded,
-                        !has_timed_out || decision.is_some_and(|it| it.degraded),
                         "{decision:?}"
                     );
                     decision.is_some_and(|it| it.allowed)

@@ -129,6 +129,7 @@ impl RateLimiters {
                 let (call, op) =
                     if is_peek { ("peek", limiter.peek(permits)) } else { ("check", limiter.check(permits)) };
                 let decision = value(trying.call_with(what(call), op, try_patience()).await, expected);
+                let deadline = deadline.or(trying.own_timeout.map(|timeout| began.time + timeout));
                 decision
                     .inspect(|decision| self.check(*decision, began, deadline, choice))
                     .map(|decision| decision.allowed)
