@@ -182,8 +182,7 @@ impl Once {
     /// if the session ends meanwhile. No run counts after these. With [`Counted::Start`], `INDETERMINATE` takes their place if the start
     /// may have been recorded; the client takes it back if it reaches a server before its lock is lost. `BAD_DATA` if the record was
     /// written by another program. `INVALID_ARGUMENT` if a schedule without a [`tz`](Once::tz) is due in the host's zone but not in
-    /// UTC, or if the client keeps alternating between two schedules or periods on this path. `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`,
-    /// `FORKED`.
+    /// UTC. `NOT_AUTHORIZED`, `QUOTA`, `CLOSED`, `FORKED`.
     ///
     /// # Cancel safety
     /// Safe: a turn that is granted at that moment is [withdrawn](OnceRun::withdraw), and the next client that asks gets it.
