@@ -138,6 +138,18 @@ fn a_client_at_a_slow_server_enters_no_queue_until_the_server_recovers() {
 }
 
 #[test]
+fn a_release_at_a_slow_server_reports_no_loss() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_with(&proxy.address(), OUTLASTING_SESSION);
+    let guard = granted(&mut client.mutex("/lock").acquire());
+    proxy.delay(DELAY);
+    thread::sleep(OUTLASTING_SESSION * 3 / 2);
+    guard.release().timeout(TIMEOUT).wait().unwrap();
+    proxy.delay(Duration::ZERO);
+}
+
+#[test]
 fn a_close_sends_its_request_behind_one_that_gets_no_response() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();

@@ -83,6 +83,7 @@ impl Drop for GuardState {
     fn drop(&mut self) {
         // Skip the holds that `release` has already ended, because its task deletes their nodes.
         self.holds.retain(|hold| !hold.has_ended());
+        // Report a doubtful session without a wait, because the process may be about to exit.
         if let Err(loss) = end_holds(&self.context, &self.holds, false, Duration::ZERO) {
             loss.warn();
         }
@@ -161,18 +162,19 @@ fn ask_servers(
     context.spawn(async move {
         // Keep the deletion's answer, so that the deletion does not warn of the expiry too.
         let _deletion = deletion;
-        let mut asking =
-            pin!(async { node.session().confirm().await.err().and_then(|_| node.certain_loss()) });
-        match timeout(wait, &mut asking).await {
-            Ok(loss) => report(sender, Ok(loss)),
-            Err(_) if node.session().may_have_expired() => {
-                report(sender, Ok(Some(node.unseen(Loss::LeaseEnded))))
-            }
-            Err(_) => {
-                drop(sender.send(Ok(())));
-                asking.await.iter().for_each(UnseenLoss::warn);
-            }
+        let doubt = || node.session().is_cut_off().then(|| node.unseen(Loss::LeaseEnded));
+        let mut asking = pin!(async {
+            node.session().confirm().await.err()?;
+            // A close ends the question without an answer.
+            node.certain_loss().or_else(doubt)
+        });
+        if let Ok(loss) = timeout(wait, &mut asking).await {
+            return report(sender, Ok(loss));
         }
+        let loss = doubt();
+        let is_reported = loss.is_some();
+        report(sender, Ok(loss));
+        asking.await.filter(|_| !is_reported).iter().for_each(UnseenLoss::warn);
     });
     answer.into()
 }
