@@ -319,13 +319,14 @@ scenario('a request is not reentrant, also within asOwner', async ({ client }) =
 
 scenario('the signal of a lock aborts when the lock is lost', async ({ client, observer, chroot, children }) => {
   const { locks } = await client()
-  const outcome = await locks.request('a', async (lock) => {
+  let reason: unknown
+  const requesting = locks.request('a', async (lock) => {
     const [node] = await children('/locks/a')
     await observer.delete(`${chroot}/locks/a/${node}`)
-    assert((await aborted(lock.signal)) instanceof LockLostError)
-    return lock.signal.aborted && 'notified'
+    reason = await aborted(lock.signal)
   })
-  assert.equal(outcome, 'notified')
+  await assert.rejects(requesting, { name: 'LockLostError', message: /before its release/ })
+  assert(reason instanceof LockLostError)
   await assert.rejects(
     locks.request('a', async (lock: Lock) => {
       const [node] = await children('/locks/a')

@@ -176,8 +176,8 @@ public:
      * Releases the lock and waits until the server has confirmed it. May be called again. It stops waiting when the lease
      * ends. Throws Status::timeout if the server does not confirm it in time; the release then goes on in the background.
      *
-     * Throws Status::lock_lost if no check or callback has reported that the session has expired, the node was deleted, or max_hold
-     * has passed. The guard is released all the same. After an outage, a lost lock stays until its guard is released or destroyed.
+     * Throws Status::lock_lost if no check or callback has reported that the session has expired, the node was deleted, max_hold
+     * has passed, or no server has answered for a session timeout. The guard is released all the same. After an outage, a lost lock stays until its guard is released or destroyed.
      */
     void release(Timeout timeout = {}) { call(zkcoord_guard_release, timeout); }
 

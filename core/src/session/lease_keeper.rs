@@ -74,8 +74,8 @@ pub(crate) trait TrackedNode: Any + fmt::Debug + Send + Sync {
     /// Records whether the session of a closed client still has to delete the node (`orphans/closed_session.rs`).
     fn set_delete_pending(&self, is_pending: bool);
 
-    /// Records that the session has expired after its client was closed.
-    fn note_late_expiry(&self);
+    /// Records that a node which has outlasted the close of its client is gone.
+    fn note_loss_after_close(&self, loss: Loss);
 
     /// Notes that the node is being watched. Returns `false` if it was already.
     fn begin_watch(&self) -> bool;

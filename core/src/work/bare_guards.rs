@@ -56,6 +56,7 @@ pub(super) fn keep(context: &Context, hold: &Arc<Hold>, at_close: AtClose, threa
         let unreleased = async {
             if at_close == AtClose::Keep {
                 supervisor.closed().await;
+                kept.restart_grace();
             }
             sleep(grace).await;
             kept.end_grace().await;

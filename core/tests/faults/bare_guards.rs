@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use zkcoord::Closer;
 use zkcoord::{Client, ErrorCode, Guard, Loss, unique_owner};
-use zkcoord_testkit::shared;
+use zkcoord_testkit::{Frame, Op, shared};
 
 use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
 
@@ -151,8 +151,39 @@ fn a_parked_guard_is_freed_when_its_process_asks_again_and_its_release_fails() {
         outcome.or_else(|| closing.wait_for(TIMEOUT)).unwrap().unwrap();
         let error = guard.release().wait().unwrap_err();
         assert_eq!(error.code(), ErrorCode::LockLost);
-        assert!(error.to_string().contains("the grace period has passed"), "{error}");
+        assert!(error.to_string().contains("freed after the grace period"), "{error}");
     }
+}
+
+#[test]
+fn a_freed_guard_costs_later_calls_no_request() {
+    let sandbox = Sandbox::new();
+    let (client, proxy) = (connect(&sandbox, SHORT), sandbox.proxy());
+    let (_guard, _life) = on_live_thread(&client, WAYS[0]);
+    client.close().wait_for(TIMEOUT).unwrap().unwrap();
+    let other = sandbox.client_through(&proxy);
+    WAYS[0](other.clone()).release().wait().unwrap();
+    proxy.clear_frames();
+    let _again = WAYS[0](other);
+    let frames = proxy.frames();
+    let is_write =
+        |frame: &&Frame| [Op::Create, Op::Delete, Op::Multi].into_iter().any(|op| frame.is_request(op));
+    assert_eq!(frames.iter().filter(is_write).count(), 1, "{frames:?}");
+}
+
+#[test]
+fn the_release_of_a_kept_guard_fails_if_its_node_was_deleted() {
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let client = sandbox.client_through(&proxy);
+    let guard = WAYS[0](client.clone());
+    guard.note_scoped();
+    client.close().wait_for(TIMEOUT).unwrap().unwrap();
+    sandbox.observer.delete(&sandbox.path(guard.node())).unwrap();
+    // Nothing else keeps the session.
+    assert!(proxy.wait_for(TIMEOUT, |frames| frames.iter().any(|it| it.is_request(Op::CloseSession))));
+    let error = guard.release().wait().unwrap_err();
+    assert!(error.code() == ErrorCode::LockLost && error.message().contains("deleted"), "{error}");
 }
 
 #[test]
@@ -167,6 +198,27 @@ fn a_parked_guard_is_freed_only_for_the_same_lock_whatever_the_chroot() {
     assert!(
         without_chroot.mutex(sandbox.path("/lock")).try_acquire().timeout(TIMEOUT).wait().unwrap().is_some()
     );
+}
+
+#[test]
+fn a_call_that_can_share_the_lock_frees_a_guard_only_if_it_has_to_wait() {
+    let read: fn(Client) -> Guard = |client| granted(&mut client.rw_lock("/lock").read().acquire());
+    let permit: fn(Client) -> Guard = |client| granted(&mut client.semaphore("/slots", 2).acquire(1));
+    let sandbox = Sandbox::new();
+    let client = connect(&sandbox, SHORT);
+    let kept = [read, permit].map(|acquire| on_live_thread(&client, acquire));
+    let other = connect(&sandbox, Duration::from_secs(3));
+    client.close().wait_for(TIMEOUT).unwrap().unwrap();
+    for (acquire, (guard, _)) in [read, permit].iter().zip(&kept) {
+        acquire(other.clone()).release().wait().unwrap();
+        assert_eq!(nodes_left(&sandbox, guard), 1, "{guard:?}");
+    }
+    // A writer of another process makes the next read wait for the kept one.
+    let writer = sandbox.path("/lock/_c_6b2ff3c8-0a5b-4f4c-9d39-0b1f0d1e2a3b-__WRIT__0000000001");
+    sandbox.observer.create_ephemeral(&writer, b"").unwrap();
+    let mut reading = other.rw_lock("/lock").read().acquire();
+    assert!(is_waiting(&mut reading));
+    assert!(zkcoord_testkit::eventually(TIMEOUT, || nodes_left(&sandbox, &kept[0].0) == 0));
 }
 
 #[test]

@@ -4,7 +4,7 @@
 //! 2. An overdue guard is freed if the program has dropped it, because nothing could release it.
 //! 3. It is also freed for a call of this process that has asked for the lock since the close, because that may be waiting for
 //!    itself. The call deletes the node ahead of its own requests. So a try finds the lock free, and a call to other servers has
-//!    no effect.
+//!    no effect. A call that could share the lock with the guard frees it only after it has waited for a grace period itself.
 //! 4. The release of a freed guard fails (`unseen_loss.rs`). No guard is freed while a block runs under its node.
 
 use std::collections::BTreeMap;
@@ -65,6 +65,14 @@ impl KeptGuard {
         }
     }
 
+    /// Starts the grace period anew, for code that could not run during the close.
+    pub(crate) fn restart_grace(&self) {
+        let (overdue, mut table) = (Instant::now() + self.node.session.grace(), self.table.0.lock());
+        for key in &self.keys {
+            table.get_mut(key).into_iter().for_each(|kept| kept.overdue = overdue);
+        }
+    }
+
     /// Marks the end of the grace period: frees the guard if it was dropped, and otherwise warns (steps 1 and 2).
     pub(crate) async fn end_grace(&self) {
         self.node.without_block().await;
@@ -111,19 +119,27 @@ fn queue_of(node: &str) -> String {
 }
 
 /// Frees the overdue guards of the lock for which a call is about to queue in `directory` (step 3). Returns a task that frees the other
-/// kept guards once they are overdue, which the call must keep for as long as it waits.
+/// kept guards later, which the call must keep for as long as it waits. `is_excluded_by` tells from the paths of the kept nodes whether
+/// they alone keep the call waiting.
 pub(crate) fn take_back(
     context: &Context,
     session: &Arc<Session>,
     link: &BatchedLink,
     directory: &ZnodePath,
+    is_excluded_by: impl FnOnce(&[&str]) -> bool,
 ) -> Option<OwnedTask> {
-    let mut later = Vec::new();
-    for (path, kept) in kept_in(context, directory) {
-        let session = session.clone();
-        if kept.overdue > Instant::now() || kept.node.has_block() {
+    let kept = kept_in(context, directory);
+    if kept.is_empty() {
+        return None;
+    }
+    let (now, mut later) = (Instant::now(), Vec::new());
+    let is_excluded = is_excluded_by(&Vec::from_iter(kept.keys().map(|path| &**path)));
+    let earliest = if is_excluded { now } else { now + session.grace() };
+    for (path, kept) in kept {
+        let (session, time) = (session.clone(), kept.overdue.max(earliest));
+        if time > now || kept.node.has_block() {
             later.push(async move {
-                sleep_until(kept.overdue).await;
+                sleep_until(time).await;
                 kept.node.without_block().await;
                 // In a task of its own, because the delete ends the wait of the call.
                 spawn(delete(session, path, kept.node));
@@ -142,16 +158,17 @@ pub(crate) fn take_back(
     (!later.is_empty()).then(|| OwnedTask::spawn(async { drop(join_all(later).await) }))
 }
 
-/// Returns the kept nodes of the lock whose callers queue in `directory`, with their paths below the chroot of `context`.
-fn kept_in(context: &Context, directory: &ZnodePath) -> Vec<(Arc<str>, KeptNode)> {
+/// Returns the kept nodes of the lock whose callers queue in `directory`, by their paths below the chroot of `context`.
+fn kept_in(context: &Context, directory: &ZnodePath) -> BTreeMap<Arc<str>, KeptNode> {
     let table = TABLE.get();
     let table = table.0.lock();
     if table.is_empty() {
-        return Vec::new();
+        return BTreeMap::new();
     }
     let (chroot, queue) = (context.absolute(""), context.absolute(directory.as_str()));
     let of_lock = table.range((queue.clone(), String::new(), 0)..).take_while(|(key, _)| key.0 == queue);
     of_lock
+        .filter(|(_, kept)| kept.node.outlasts_close())
         .filter_map(|((_, path, _), kept)| Some((path.strip_prefix(&chroot)?.into(), kept.clone())))
         .collect()
 }

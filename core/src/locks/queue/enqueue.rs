@@ -128,7 +128,9 @@ impl LockAttempt {
         };
         // Delete this client's lost nodes first, so that the attempt does not queue behind them.
         drop(session.delete_lost_in(link, &self.directory));
-        self.taking_back = kept_guards::take_back(&self.context, session, link, &self.directory);
+        let is_excluded_by = |kept: &[&str]| self.is_excluded_by(kept);
+        self.taking_back =
+            kept_guards::take_back(&self.context, session, link, &self.directory, is_excluded_by);
         let _room = link.claim(&self.directory, &name_prefix).map_err(|refusal| self.refused(refusal))?;
         let search = self.search.take();
         self.created_directories = 0;
@@ -247,6 +249,17 @@ impl LockAttempt {
                 Err(Fault::Unknown) => session.wait_reconnect(&link).await,
                 Err(fault) => return Err(self.interruption(fault)),
             }
+        }
+    }
+
+    /// Returns whether the holders of these nodes alone would keep the attempt waiting.
+    fn is_excluded_by(&self, nodes: &[&str]) -> bool {
+        match &self.gate {
+            Some(gate) => nodes.len() + gate.permits > gate.total,
+            None => nodes
+                .iter()
+                .filter_map(|node| ContenderName::parse(name_of(node)))
+                .any(|it| it.excludes(self.kind)),
         }
     }
 }

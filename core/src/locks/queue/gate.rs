@@ -12,6 +12,8 @@ use crate::session::{Created, Session};
 pub(crate) struct Gate {
     /// The number of permits that the node's name states.
     pub(crate) permits: usize,
+    /// The number of permits that the caller gives the semaphore.
+    pub(crate) total: usize,
     pub(crate) on_sent: OnSent,
 }
 

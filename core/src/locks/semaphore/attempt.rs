@@ -76,7 +76,7 @@ impl PermitAttempt {
         gate.search = Search::new(GATE_LEVELS);
         let (notified, needs_position) = (callers.clone(), request.is_try || request.options.is_some());
         let on_sent = move |session: &Arc<Session>| notified.post(session, Message::Sent { needs_position });
-        gate.gate = Some(Box::new(Gate { permits: request.wanted, on_sent: Box::new(on_sent) }));
+        gate.gate = Some(Box::new(Gate { permits: request.wanted, total, on_sent: Box::new(on_sent) }));
         PermitAttempt { context, callers, request: Arc::new(request), as_try, gate, queued: None }
     }
 

@@ -13,7 +13,7 @@ use futures_util::future::{join_all, try_join_all};
 
 use crate::path::split;
 use crate::session::link::KnownNode;
-use crate::session::{Fault, Link, Session, TrackedNode};
+use crate::session::{Fault, Link, Loss, Refusal, Session, TrackedNode};
 
 /// The number of nodes that are deleted at the same time, so that pings do not wait behind thousands.
 const MAX_CONCURRENT_DELETES: usize = 128;
@@ -43,7 +43,7 @@ impl ClosedSession {
     pub(in crate::session) fn note_link(&self, link: Option<&Link>) {
         match link {
             Some(link) => *self.in_use[0].session().contact_after_close.lock() = Some(link.contact().clone()),
-            None => self.in_use.iter().for_each(|node| node.note_late_expiry()),
+            None => self.in_use.iter().for_each(|node| node.note_loss_after_close(Loss::SessionGone)),
         }
     }
 
@@ -55,13 +55,14 @@ impl ClosedSession {
     /// Deletes the nodes that no code needs, including late ones (step 2, `late_creates.rs`). Fails if the link ends.
     pub(in crate::session) async fn delete_others(&self, link: &Link) -> Result<(), Fault> {
         ignore_refusal(link.quorum_sync_once().await)?;
+        let in_use: BTreeSet<&str> = self.in_use.iter().map(|node| &**node.node()).collect();
         let mut listings = BTreeMap::new();
         for nodes in self.others.chunks(MAX_CONCURRENT_DELETES) {
             let mut paths = Vec::new();
             for node in nodes {
                 paths.extend(find(link, node, &mut listings).await?);
             }
-            paths.retain(|path| self.in_use.iter().all(|node| **node.node() != **path));
+            paths.retain(|path| !in_use.contains(path.as_str()));
             try_join_all(paths.iter().map(|path| delete_owned(link, path))).await?;
         }
         let late_creates = &self.in_use[0].session().late_creates;
@@ -94,13 +95,15 @@ impl Drop for ClosedSession {
     }
 }
 
-/// Answers `zkcoord why` until the node is gone. Fails if the link ends.
+/// Answers `zkcoord why` until the node is gone, and records that. Fails if the link ends.
 async fn answer_questions(link: &Link, node: &dyn TrackedNode) -> Result<(), Fault> {
     loop {
         let turn = node.session().watch_permit().await;
-        let Some((entry, mut watch)) = ignore_refusal(link.watch_entry(node.node()).await)? else {
-            return Ok(());
-        };
+        let watched = link.watch_entry(node.node()).await;
+        if matches!(watched, Err(Fault::Refused(Refusal::NoNode))) {
+            node.note_loss_after_close(Loss::NodeDeleted);
+        }
+        let Some((entry, mut watch)) = ignore_refusal(watched)? else { return Ok(()) };
         drop(turn);
         if let Some(reply) = node.note_version(entry.version) {
             reply.send(link).await;
