@@ -459,4 +459,4 @@ def test_an_answer_has_no_chosen_name_and_no_wait_of_another_login(sandbox, star
     start(PRIVATE)
     hold = first_hold(report(sandbox, until=has_wait))
     assert hold["runner"] == "a task"
-    assert [wait["path"] for wait in hold["waits"]] == ["/public"]
+    assert [wait["path"] for wait in hold["waits"]] == [f"{sandbox.root}/public"]
