@@ -32,6 +32,8 @@ scenario('an aborted acquire holds no lock and rejects with the reason', async (
   const holder = await other.mutex('/b').acquire()
   const controller = new AbortController()
   const waiting = own.multiMutex(['/a', '/b']).acquire({ signal: controller.signal })
+  // The first path is new, so the call can queue at the second before it holds the first.
+  await eventually(async () => (await children('/a')).length === 1, 'it holds the first lock')
   await eventually(async () => (await children('/b')).length === 2, 'it waits for the second lock')
   assert.equal((await children('/a')).length, 1)
   controller.abort('enough')
