@@ -68,7 +68,10 @@ fn slack(plan: &Plan) -> Millis {
 }
 
 pub async fn stage(observer: &Caller) {
-    close_under_a_guard(observer).await;
+    // Several times, so that a long search meets each fate of a guard.
+    for _ in 0..5 {
+        close_under_a_guard(observer).await;
+    }
     close_under_a_block_and_a_guard(observer).await;
 }
 
