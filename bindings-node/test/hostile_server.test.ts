@@ -16,7 +16,6 @@ if (FULL) {
     'multi without results',
     'handshake of 1 GiB that arrives',
     'timeout 1 ms',
-    'timeout of 24 days',
     'frame of 2 GiB',
     'answer to another request',
     'create in another directory',

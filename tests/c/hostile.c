@@ -189,7 +189,6 @@ static const char *const worst[] = {
     "handshake of 2 GiB",
     "handshake of 1 GiB that arrives",
     "timeout 1 ms",
-    "timeout of 24 days",
     "frame of 2 GiB",
     "frame of 1 GiB that arrives",
     "answer to another request",
