@@ -62,7 +62,7 @@ build_pages() {
 
 build_rust() {
     RUSTDOCFLAGS=-Dwarnings cargo doc --quiet --package zkcoord --no-deps || return
-    cp -r "$target/doc" "$book/api/rust"
+    cp -R "$target/doc" "$book/api/rust"
 }
 
 # The annotations of private attributes, which pdoc does not show, have types that exist only for type checkers.

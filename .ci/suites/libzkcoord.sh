@@ -33,9 +33,9 @@ quietly() { "$@" >"$work/log" 2>&1 || { cat "$work/log" >&2 && return 1; }; }
 
 # The library ----------------------------------------------------------------------------------------------------------
 
-dynamic() { readelf --dynamic --wide "$library" | grep -qE "$1"; }
+dynamic() { grep -qE "$1" < <(readelf --dynamic --wide "$library"); }
 exports() { nm --dynamic --defined-only --format=posix "$library" | cut -d ' ' -f 1 | diff - ffi/symbols.txt; }
-is_stripped() { ! readelf --sections --wide "$library" | grep -qE '\.(symtab|debug_info)'; }
+is_stripped() { ! grep -qE '\.(symtab|debug_info)' < <(readelf --sections --wide "$library"); }
 links_to() { [ "$(readlink "$prefix/lib/$1")" = "$2" ]; }
 
 check_library() {
@@ -69,7 +69,7 @@ check_abi() {
 
 version() { sed -n 's/^#define ZKCOORD_VERSION "\(.*\)"$/\1/p' include/zkcoord.h; }
 config() { PKG_CONFIG_PATH=$root/lib/pkgconfig pkg-config "$@" zkcoord; }
-needs_library() { readelf --dynamic --wide "$1" | grep -q 'NEEDED.*\[libzkcoord\.so\.0\.2\]'; }
+needs_library() { grep -q 'NEEDED.*\[libzkcoord\.so\.0\.2\]' < <(readelf --dynamic --wide "$1"); }
 
 # with_pkg_config PROGRAM EXAMPLE [--static]: compiles it, with the flags in the order of a usual makefile
 with_pkg_config() {

@@ -62,7 +62,7 @@ in_an_unknown_layout() (
         printf '%s\n' 'source.crates-io.replace-with = "vendored"' "source.vendored.directory = \"$sources\"" >.cargo/config.toml &&
         export CARGO_HOME=$work/empty-home CARGO_TARGET_DIR=$target &&
         is_refused 'is not beside this crate' --offline &&
-        cp -r "$sources/zookeeper-client" "$work/changed" && echo >>"$work/changed/src/util.rs" &&
+        cp -R "$sources/zookeeper-client" "$work/changed" && echo >>"$work/changed/src/util.rs" &&
         ZKCOORD_ZOOKEEPER_CLIENT_DIR=$work/changed is_refused 'have the digest' --offline &&
         ZKCOORD_ZOOKEEPER_CLIENT_DIR=$sources/zookeeper-client takes_a_lock --offline
 )
@@ -72,7 +72,7 @@ finds_sources() (
     local script sources
     script=$(find "$target"/debug/build/zkcoord-zookeeper -name build_script_build -printf '%T@ %p\n' | sort -n | sed -n '$s/^[^ ]* //p')
     sources=$(find "${CARGO_HOME:-$HOME/.cargo}"/registry/src -maxdepth 2 -name 'zookeeper-client-*' | sort | tail -n 1)
-    cd "$(mktemp -d -p "$work")" && mkdir -p "$1" "$2" target/out && cp -r "$sources" "$2" &&
+    cd "$(mktemp -d -p "$work")" && mkdir -p "$1" "$2" target/out && cp -R "$sources" "$2" &&
         env -i --chdir "$1" CARGO_HOME="$3" CARGO_MANIFEST_DIR="$PWD/$1" OUT_DIR="$PWD/target/out" "$script" &&
         [ -s target/out/modules.rs ]
 )

@@ -7,7 +7,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 # place_package SITE_PACKAGES MODULE NAME: installs the Python package with this native module.
 place_package() {
     rm -rf "$1"/zkcoord*
-    cp -r bindings-python/python/* .build/venv/lib/python3*/site-packages/zkcoord-*.dist-info "$1"
+    cp -R bindings-python/python/* .build/venv/lib/python3*/site-packages/zkcoord-*.dist-info "$1"
     rm "$1"/zkcoord/*.so
     cp "$2" "$1/zkcoord/$3"
 }

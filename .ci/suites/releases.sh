@@ -17,7 +17,7 @@ upgraded_copy() {
     mkdir -p "$copy"/{.build/logs,node_modules}
     git archive "$release" | tar -x -C "$copy" --exclude=include --exclude=bindings-{node/lib,python/python} || return
     patch --quiet --strip 1 --directory "$copy" <$folder/upgrade_steps.patch >&2 || return
-    cp -r bindings-node/{lib,dist,package.json,*.c?s,*.node} "$copy/bindings-node"
+    cp -R bindings-node/{lib,dist,package.json,*.c?s,*.node} "$copy/bindings-node"
     cp package.json Cargo.toml "$copy"
     for shared in include bindings-node/node_modules bindings-python/python .build/{venv,zookeeper}; do
         ln -s "$PWD/$shared" "$copy/$shared"

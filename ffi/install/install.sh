@@ -112,7 +112,7 @@ install_metadata() {
     native_flags=$(<"$built/native-libraries")
     native_list=${native_flags// /;}
     pointer_size=4
-    ! readelf --file-header "$built/libzkcoord.so" | grep -q ELF64 || pointer_size=8
+    ! grep -q ELF64 < <(readelf --file-header "$built/libzkcoord.so") || pointer_size=8
     render zkcoord.pc.in "$lib/pkgconfig/zkcoord.pc"
     render zkcoord-library.pc.in "$lib/pkgconfig/zkcoord-library.pc"
     render zkcoord-config.cmake.in "$lib/cmake/zkcoord/zkcoord-config.cmake"
