@@ -24,9 +24,14 @@ fn fail(run: OnceRun) {
 
 /// Starts `count` calls without a timeout, and checks that all of them join the queue of the job's mutex.
 fn stand_by(sandbox: &Sandbox, job: &Once, count: usize) -> Vec<Call> {
-    let lock = format!("{}/lock", job.path().unwrap());
-    let (before, mut calls) = (sandbox.children(&lock).len(), started((0..count).map(|_| job.begin())));
-    sandbox.await_children(&lock, before + count);
+    let ahead = sandbox.children(&format!("{}/lock", job.path().unwrap())).len();
+    stand_by_behind(sandbox, job, count, ahead)
+}
+
+/// Like [`stand_by`], for a queue that may not have settled: a call behind eight others leaves it to count the places, and joins again.
+fn stand_by_behind(sandbox: &Sandbox, job: &Once, count: usize, ahead: usize) -> Vec<Call> {
+    let mut calls = started((0..count).map(|_| job.begin()));
+    sandbox.await_children(&format!("{}/lock", job.path().unwrap()), ahead + count);
     assert!(is_waiting(&mut calls[count - 1]));
     assert!(calls.iter_mut().all(|call| call.wait_for(Duration::ZERO).is_none()));
     calls
@@ -39,7 +44,7 @@ fn all_calls_that_come_together_stand_by_and_one_takes_over() {
     let [dying, healthy] = [&first, &second].map(|client| client.once("/job").every(HOUR));
     let running = run(&dying);
     let same_host = stand_by(&sandbox, &dying, 15);
-    let mut calls = stand_by(&sandbox, &healthy, 16);
+    let mut calls = stand_by_behind(&sandbox, &healthy, 16, 16);
     drop(same_host);
     sandbox.await_children("/job/lock", 17);
     fail(running);
