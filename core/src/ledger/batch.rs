@@ -100,9 +100,13 @@ impl<M: Model> Batch<M> {
         self.requests.len()
     }
 
+    pub(super) fn changes(&self) -> impl ExactSizeIterator<Item = &M::Change> {
+        self.requests.iter().map(|request| &request.change)
+    }
+
     /// Returns whether all requests are [resets](Model::is_reset).
     pub(super) fn only_resets(&self) -> bool {
-        self.requests.iter().all(|request| M::is_reset(&request.change))
+        self.changes().all(M::is_reset)
     }
 
     /// Marks the requests as in flight, and removes those whose callers no longer wait.

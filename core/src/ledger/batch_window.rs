@@ -7,7 +7,7 @@
 //!    duration. After that limit, the next request ends the wait. If none arrives, a timer ends it, up to two milliseconds late.
 //! 2. The more often the callers miss the limit, the less often the writer waits.
 //! 3. The writer does not wait for a single caller, or for so many that they keep the client busy during a write. Nor does it
-//!    wait before its [third](MIN_CONSECUTIVE_WRITES) consecutive write, or while other clients are writing too.
+//!    wait before its [third](MIN_CONSECUTIVE_WRITES) consecutive write, or while it competes with the writes of other clients.
 
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU8, Ordering};

@@ -7,6 +7,7 @@ use futures_util::future::{OptionFuture, join};
 use super::cleanup::{clean_up, delete_expired_siblings_retrying};
 use super::node::{Node, WriterMemory, conditional_writes};
 use super::outcome::WriteOutcome;
+use super::queue::QueueMemory;
 use super::record::Records;
 use super::{Ledger, Model};
 use crate::context::Context;
@@ -168,6 +169,7 @@ impl<M: Model> Ledger<M> {
 
     /// Forgets the dedupe record, so that the next one gets another name.
     pub(super) fn give_up_dedupe(&self, context: &Context, memory: &mut WriterMemory<M>) {
+        memory.queue = QueueMemory::default();
         if let Some(dedupe) = memory.dedupe.take() {
             context.shared::<Records>().release(&dedupe.path);
         }

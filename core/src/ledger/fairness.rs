@@ -30,6 +30,12 @@
 //! 8. These pauses take at most a quarter of the time. Each client tracks the pauses that it sees, including its own, and does
 //!    not ask until three times their length has passed.
 //!
+//! A crowd does better with a queue (`queue/`), in which only the combiner competes:
+//!
+//! 9. If the node has [many](MIN_CLIENTS_FOR_QUEUE) children, a client lists the queue along with each contended write. It also does so
+//!    after the children have changed, and once in [`UNCONTENDED_AFTER`] writes, because a client that is never refused would starve
+//!    the combiner.
+//!
 //! This file only makes the decisions. The writer does the I/O, and passes in the time and random numbers in `0.0..1.0`.
 
 use std::time::Duration;
@@ -89,6 +95,13 @@ const MAX_WAIT: Duration = Duration::from_secs(1);
 pub(crate) const MIN_CROWD: u32 = 16;
 const CROWDED_WITHIN: u64 = 16;
 
+/// Clients use the queue only if the node has this many children (step 9). A posted change takes three round trips and a write of its
+/// own, so fewer clients gain little, and on a fast network they lose.
+const MIN_CLIENTS_FOR_QUEUE: u32 = 5;
+
+/// A client that is refused this many times in a row posts its changes to the queue, even if that is empty.
+const REFUSALS_FOR_QUEUE: u8 = 3;
+
 /// The cap on `Fairness::refused`. The back-off of step 6 assumes up to 2^`refused` competitors.
 const MAX_REFUSED: u32 = 10;
 
@@ -138,6 +151,9 @@ fn pause_of(pause_exponent: u32) -> Duration {
 #[derive(Debug)]
 pub(super) struct Fairness {
     successes_in_a_row: u64,
+    refusals_in_a_row: u8,
+    /// Whether a child was created or deleted since the client last listed the queue.
+    have_children_changed: bool,
     /// The number of writes that were refused lately. Each success halves it.
     refused: u32,
     /// Whether the last refusal came soon after another.
@@ -172,6 +188,8 @@ impl Default for Fairness {
     fn default() -> Fairness {
         Fairness {
             successes_in_a_row: UNCONTENDED_AFTER,
+            refusals_in_a_row: 0,
+            have_children_changed: false,
             refused: 0,
             is_refused_often: false,
             sleeps_left: 0,
@@ -190,6 +208,7 @@ impl Fairness {
     /// Records that a write, sent at `sent`, was applied.
     pub(super) fn write_applied(&mut self, sent: BootInstant, now: BootInstant) {
         self.successes_in_a_row += 1;
+        self.refusals_in_a_row = 0;
         self.refused /= 2;
         self.sleeps_left = self.sleeps_left.saturating_sub(1);
         (self.last_success, self.round_trip, self.refusal_streak) = (Some(now), sent.until(now), None);
@@ -202,15 +221,39 @@ impl Fairness {
         }
         self.is_refused_often = self.successes_in_a_row < CROWDED_WITHIN;
         self.successes_in_a_row = 0;
+        self.refusals_in_a_row = self.refusals_in_a_row.saturating_add(1);
         self.refused = (self.refused + 1).min(MAX_REFUSED);
         self.expects_change = true;
         self.round_trip = sent.until(now);
+    }
+
+    /// Records that a request, sent at `sent`, was added to the queue.
+    pub(super) fn request_posted(&mut self, sent: BootInstant, now: BootInstant) {
+        self.round_trip = sent.until(now);
+    }
+
+    /// Records that a request was served. The client need not yield after that, because the queue is fair.
+    pub(super) fn request_served(&mut self) {
+        (self.last_success, self.expects_change) = (None, false);
+        (self.refusals_in_a_row, self.refusal_streak) = (0, None);
+    }
+
+    /// Decides whether to list the queue along with the next direct write.
+    pub(super) fn lists_queue(&mut self) -> bool {
+        let is_due = self.is_contended() || (self.successes_in_a_row + 1).is_multiple_of(UNCONTENDED_AFTER);
+        (std::mem::take(&mut self.have_children_changed) || is_due) && self.clients() >= MIN_CLIENTS_FOR_QUEUE
+    }
+
+    /// Returns whether to post to the queue, although no request was seen there.
+    pub(super) fn needs_queue(&self) -> bool {
+        self.refusals_in_a_row >= REFUSALS_FOR_QUEUE && self.clients() >= MIN_CLIENTS_FOR_QUEUE
     }
 
     /// Records the node's child counts, and schedules a pause if they show that another client has asked for a turn.
     pub(super) fn observe_children(&mut self, children: Children, now: BootInstant) {
         let before = self.seen.replace((children, now));
         let Some((before, at)) = before else { return };
+        self.have_children_changed |= children.pzxid != before.pzxid;
         let longest = match at.until(now) < RECENT_STAT_AGE {
             true => MAX_PAUSE_EXPONENT,
             // Don't pause if the node was written since the request, because the client that asked has probably had its turn.
@@ -458,6 +501,18 @@ mod tests {
         let asks = [0, 1000, 2000].map(|version| fairness.turn_request(version, at(60 + 255)));
         assert_eq!(asks, [None; 3], "pauses of 64 ms take a quarter of the time at most");
         assert!(fairness.turn_request(3000, at(60 + 256)).is_some());
+    }
+
+    #[test]
+    fn only_a_client_among_many_uses_the_queue() {
+        let uses = |clients, refusals| {
+            let mut fairness = refused(clients, refusals, 10);
+            (fairness.lists_queue(), fairness.needs_queue())
+        };
+        assert_eq!(
+            [uses(4, 9), uses(5, 0), uses(5, 2), uses(5, 3)],
+            [(false, false), (false, false), (true, false), (true, true)]
+        );
     }
 
     #[test]

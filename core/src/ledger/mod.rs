@@ -10,14 +10,17 @@
 //! | `batch.rs` | changes that share a write |
 //! | `writer.rs` | the algorithm: how a batch is written exactly once |
 //! | `transaction.rs` | one conditional write |
+//! | `queue/` | lets one client write the batches of many |
 //! | `pacing.rs` | the waits between two writes |
 //! | `outcome.rs` | the outcome of a write whose reply was lost |
 //! | `directory.rs` | detects that a node was created and deleted again |
 //! | `dedupe.rs` | the dedupe record of one ledger |
-//! | `record.rs` | the dedupe records of a client: their names, and when they are deleted |
+//! | `record.rs` | the dedupe records of a client, and when they are deleted |
+//! | `record_format.rs` | the name and the bytes of a record |
 //! | `pin.rs` | records that tie one transaction to the node that was read |
 //! | `cleanup.rs` | the removal of what killed processes have left |
 //! | `expired.rs` | the deletion of nodes whose state has expired |
+//! | `cleared.rs` | the deletion of counters whose records were still needed |
 //! | `node.rs` | the node as last seen |
 //! | `fairness.rs` | fairness between clients that write at the same time |
 //! | `batch_window.rs` | the wait that lets threads in a loop share each write |
@@ -27,6 +30,7 @@
 mod batch;
 mod batch_window;
 mod cleanup;
+mod cleared;
 mod dedupe;
 mod directory;
 mod expired;
@@ -40,8 +44,10 @@ mod pending;
 mod pin;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
+mod queue;
 mod read;
 mod record;
+mod record_format;
 mod transaction;
 mod writer;
 
@@ -65,14 +71,17 @@ pub(crate) use batch::Reply;
 use batch::Request;
 use batch_window::BatchWindow;
 pub(crate) use cleanup::{Cleanups, clean_up, delete_each, page_size, shuffled_children, spawn_cleanup};
+pub(crate) use cleared::{UnusedChild, unused_children};
 use expired::ExpiringNode;
 pub(crate) use fairness::MIN_CROWD;
 use node::Node;
 pub(crate) use node::conditional_writes;
 use pending::{Pending, Writer};
 pub(crate) use pin::NodePin;
-pub(crate) use record::{IDLE_TIMEOUTS, RECORD_RETENTION, STRIPED_MARKER, is_record, record_expiry};
+pub(crate) use queue::is_queue;
+pub(crate) use record::{IDLE_TIMEOUTS, RECORD_RETENTION};
 use record::{RecordOwner, Records};
+pub(crate) use record_format::{STRIPED_MARKER, is_record, record_expiry};
 
 /// The meaning of a node's bytes, and the changes that callers may request.
 pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
@@ -127,6 +136,21 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
     /// another way.
     fn avoids_crowds(_: &Self::Change) -> bool {
         false
+    }
+
+    /// Returns the part of a queue's name that identifies this model, or `None` if its clients use no queue (`queue/`).
+    fn queue_format(&self) -> Option<String> {
+        None
+    }
+
+    /// Encodes a change for the name of a request, without the characters `/_,*`. Returns `None` if it must be written directly.
+    fn encode_change(_: &Self::Change) -> Option<String> {
+        None
+    }
+
+    /// Reverses [`encode_change`](Model::encode_change). Returns `None` for any other text.
+    fn decode_change(&self, _: &str) -> Option<Self::Change> {
+        None
     }
 
     /// Returns when the state becomes equivalent to that of a missing node, in microseconds since 1970 by the leader's clock.
@@ -239,6 +263,13 @@ impl<M: Model> Ledger<M> {
     pub(crate) fn is_idle(&self) -> bool {
         let pending = self.pending.lock();
         !pending.writer.is_running() && pending.writer.memory().is_none_or(|memory| memory.dedupe.is_none())
+    }
+
+    /// Returns the path and the version of the dedupe record, unless a write is under way.
+    pub(crate) fn idle_record(&self) -> Option<(Arc<str>, i32)> {
+        let pending = self.pending.lock();
+        let memory = pending.writer.memory()?;
+        memory.dedupe_path().zip(memory.dedupe_version())
     }
 
     /// Returns how many clients have written the node lately, as far as this one knows: at least one.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use super::Model;
 use super::fairness::Fairness;
+use super::queue::QueueMemory;
 use crate::session::{Children, Entry, Write, Written};
 use crate::util::time::BootInstant;
 
@@ -21,15 +22,20 @@ pub(super) enum Node<M: Model> {
         children: Option<Children>,
         /// The node was empty when it was read, so it may be a container, which the server deletes after its last child.
         may_be_container: bool,
+        /// The version of the node's ACL when it was last read.
+        acl_version: i32,
     },
 }
 
-/// The path and the last known version of this client's dedupe record. No other client writes the record.
+/// The path and the last known version of this client's dedupe record. Another client writes the record only to serve a request
+/// (`queue/`).
 #[derive(Debug)]
 pub(super) struct DedupeRecord {
     pub(super) path: Arc<str>,
     /// `None` if the record is not known to exist.
     pub(super) version: Option<i32>,
+    /// Cleared once the queue has failed this client.
+    pub(super) may_post: bool,
 }
 
 /// What the writer remembers between writes.
@@ -41,6 +47,7 @@ pub(super) struct WriterMemory<M: Model> {
     /// The sequence number of the latest write. Each write stores its number in the dedupe record.
     pub(super) number: u64,
     pub(super) fairness: Fairness,
+    pub(super) queue: QueueMemory,
     /// The value of `Supervisor::rollbacks` when `node` was cached. If it has changed, the servers may have been restored from
     /// a backup.
     pub(super) rollbacks: u64,
@@ -48,7 +55,14 @@ pub(super) struct WriterMemory<M: Model> {
 
 impl<M: Model> Default for WriterMemory<M> {
     fn default() -> WriterMemory<M> {
-        WriterMemory { node: None, dedupe: None, number: 0, fairness: Fairness::default(), rollbacks: 0 }
+        WriterMemory {
+            node: None,
+            dedupe: None,
+            number: 0,
+            fairness: Fairness::default(),
+            queue: QueueMemory::default(),
+            rollbacks: 0,
+        }
     }
 }
 
@@ -74,6 +88,18 @@ impl<M: Model> WriterMemory<M> {
     pub(super) fn set_dedupe_version(&mut self, version: Option<i32>) {
         if let Some(dedupe) = &mut self.dedupe {
             dedupe.version = version;
+        }
+    }
+
+    /// Returns whether the client has a record with which it may post.
+    pub(super) fn may_post(&self) -> bool {
+        self.dedupe.as_ref().is_some_and(|dedupe| dedupe.may_post && dedupe.version.is_some())
+    }
+
+    /// Makes the client write directly until it has a new record.
+    pub(super) fn forbid_posts(&mut self) {
+        if let Some(dedupe) = &mut self.dedupe {
+            dedupe.may_post = false;
         }
     }
 
@@ -104,9 +130,16 @@ pub(crate) fn conditional_writes<'a>(path: &'a str, data: &'a [u8], version: i32
 impl<M: Model> Node<M> {
     /// Returns a node that was read, with its decoded content.
     pub(super) fn read(state: M::State, entry: &Entry) -> Node<M> {
-        let Entry { version, czxid, children, .. } = *entry;
+        let Entry { version, czxid, children, acl_version, .. } = *entry;
         let may_be_container = entry.data.is_empty();
-        Node::Present { state, version, czxid: Some(czxid), children: Some(children), may_be_container }
+        Node::Present {
+            state,
+            version,
+            czxid: Some(czxid),
+            children: Some(children),
+            may_be_container,
+            acl_version,
+        }
     }
 
     /// Returns whether `entry` is this node, rather than one that has replaced it.
@@ -123,6 +156,13 @@ impl<M: Model> Node<M> {
         match self {
             Node::Absent => None,
             Node::Present { version, .. } => Some(*version),
+        }
+    }
+
+    pub(super) fn acl_version(&self) -> i32 {
+        match self {
+            Node::Absent => 0,
+            Node::Present { acl_version, .. } => *acl_version,
         }
     }
 
@@ -147,7 +187,14 @@ impl<M: Model> Node<M> {
             (None, Node::Present { version: -2, czxid, .. }) => (0, *czxid, None),
             (None, Node::Present { version, czxid, .. }) => (version.wrapping_add(1), *czxid, None),
         };
-        Node::Present { state, version, czxid, children, may_be_container: false }
+        Node::Present {
+            state,
+            version,
+            czxid,
+            children,
+            may_be_container: false,
+            acl_version: self.acl_version(),
+        }
     }
 
     /// Returns whether it is known that no child of this node has ever been deleted.

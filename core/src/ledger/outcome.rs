@@ -31,7 +31,8 @@ use futures_util::future::{OptionFuture, join3};
 
 use super::directory::ParentDeletions;
 use super::node::{Node, WriterMemory};
-use super::record::{Records, decode_write_number};
+use super::record::Records;
+use super::record_format::decode_write_number;
 use super::{Ledger, Model};
 use crate::context::Context;
 use crate::error::{Error, ErrorCode, Result};
@@ -220,7 +221,7 @@ impl<M: Model> Ledger<M> {
             || is_settled && created_dedupe && is_missing && is_created_by_another()
     }
 
-    fn indeterminate(&self, why: &str) -> Error {
+    pub(super) fn indeterminate(&self, why: &str) -> Error {
         let message = format!("{}: {why}; it may or may not have been applied", self.name());
         Error::new(ErrorCode::Indeterminate, message)
     }

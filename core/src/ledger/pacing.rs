@@ -70,20 +70,29 @@ impl<M: Model> Ledger<M> {
     /// reads the node again (step 7 of `fairness.rs`). Otherwise it backs off, if its model uses back-off (step 6).
     pub(super) async fn prepare_retry(&self, session: &Session, memory: &mut WriterMemory<M>) {
         let version = memory.node.as_ref().and_then(Node::version).filter(|_| self.is_deduped);
-        let Some(ask) = version.and_then(|version| memory.fairness.turn_request(version, BootInstant::now()))
-        else {
-            if M::BACKS_OFF {
-                let wait = memory.fairness.wait_after_refusal(BootInstant::now(), random::fraction());
-                self.wait_and_read(session, memory, wait).await;
+        if let Some((version, link)) = version.zip(session.linked_now())
+            && let Some(entry) = self.ask_for_turn(&link, version, memory).await
+        {
+            memory.node = None;
+            if let Ok(Ok(node)) = self.decode_node(entry) {
+                memory.cache_node(node);
             }
-            return;
-        };
-        let Some(link) = session.linked_now() else { return };
-        let entry = Box::pin(request_turn_and_read(&link, &self.path, ask)).await;
-        memory.node = None;
-        if let Ok(Ok(node)) = self.decode_node(entry) {
-            memory.cache_node(node);
+        } else if M::BACKS_OFF {
+            let wait = memory.fairness.wait_after_refusal(BootInstant::now(), random::fraction());
+            self.wait_and_read(session, memory, wait).await;
         }
+    }
+
+    /// Asks for a turn if one is due after a refused write, behind which the node had this `version`. Returns the node as read during
+    /// that turn.
+    pub(super) async fn ask_for_turn(
+        &self,
+        link: &Link,
+        version: i32,
+        memory: &mut WriterMemory<M>,
+    ) -> Option<Result<Entry, Fault>> {
+        let ask = memory.fairness.turn_request(version, BootInstant::now())?;
+        Some(Box::pin(request_turn_and_read(link, &self.path, ask)).await)
     }
 }
 

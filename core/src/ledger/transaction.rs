@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::join;
+use futures_util::future::{OptionFuture, join};
 
 use super::directory::ParentDeletions;
 use super::node::{Node, WriterMemory, conditional_writes};
@@ -56,15 +56,28 @@ impl<M: Model> Ledger<M> {
             writes.extend(self.dedupe_writes(path, dedupe_version, &content)?);
         }
         let sent = BootInstant::now();
-        let (outcome, read_after) = if memory.fairness.may_be_refused() {
-            let (outcome, entry) = join(link.multi(&writes), link.get(self.path.as_str())).await;
-            (outcome, Some(entry))
-        } else {
-            (link.multi_grouped(&writes).await, None)
+        if let Some(path) = dedupe.as_ref().filter(|_| data.is_empty()) {
+            context.shared::<Records>().note_possible_clear::<M>(path);
+        }
+        let (acl_version, may_post) = (node.acl_version(), memory.may_post());
+        let lists_queue = may_post && memory.fairness.lists_queue();
+        let listing =
+            OptionFuture::from(lists_queue.then(|| Box::pin(self.has_requests(&link, acl_version))));
+        let write = async {
+            if memory.fairness.may_be_refused() {
+                let (outcome, entry) = join(link.multi(&writes), link.get(self.path.as_str())).await;
+                (outcome, Some(entry))
+            } else {
+                (link.multi_grouped(&writes).await, None)
+            }
         };
+        let ((outcome, read_after), has_requests) = join(write, listing).await;
+        let has_requests = has_requests == Some(true);
+        memory.queue.posts_under = None;
         match outcome {
             Ok(written) => {
                 memory.fairness.write_applied(sent, BootInstant::now());
+                memory.queue.posts_under = has_requests.then_some(acl_version);
                 memory.note_written(&written);
                 context.clock().note(&link, &written, sent);
                 Ok(WriteOutcome::Applied(node.after_write(state, &written[..node_writes.min(written.len())])))
@@ -90,6 +103,8 @@ impl<M: Model> Ledger<M> {
                     && member < node_writes
                 {
                     memory.fairness.write_refused(sent, BootInstant::now());
+                    let posts = has_requests || may_post && memory.fairness.needs_queue();
+                    memory.queue.posts_under = posts.then_some(acl_version);
                 }
                 self.handle_refusal(context, &link, fault, node_writes, read_after, memory).await
             }

@@ -24,6 +24,8 @@
 //!    delete (`session/link/containers.rs`). A node that replaces a directory gets one too. Records are not enough, because they
 //!    are deleted when their clients leave.
 //!
+//! In a crowd, a client leaves step 2 to another (`queue/`).
+//!
 //! Without a dedupe record, for a node that cannot have children, only steps 5 and 7 remain. `transaction.rs` sends each write,
 //! `outcome.rs` does steps 4 and 5, and `record.rs` deletes the records.
 //!
@@ -36,6 +38,7 @@ use super::batch::Batch;
 use super::fairness::Fairness;
 use super::node::{DedupeRecord, Node, WriterMemory};
 use super::outcome::WriteOutcome;
+use super::queue::encode_changes;
 use super::record::Records;
 use super::{Ledger, Model};
 use crate::context::Context;
@@ -94,7 +97,7 @@ impl<M: Model> Ledger<M> {
             let callers = batch.len() + self.pending.lock().queue.len();
             batch.complete();
             written = written.saturating_add(1);
-            if !memory.fairness.is_contended() {
+            if !memory.fairness.is_contended() || memory.queue.posts_under.is_some() {
                 self.wait_for_callers(written, callers, memory.fairness.round_trip()).await;
             }
         }
@@ -123,7 +126,8 @@ impl<M: Model> Ledger<M> {
             let mut first_read = None;
             if self.is_deduped && memory.dedupe.is_none() {
                 let path = context.shared::<Records>().begin(context, self.path.as_str(), Some(self.clone()));
-                memory.dedupe = Some(DedupeRecord { path, version: None });
+                memory.dedupe =
+                    Some(DedupeRecord { path, version: None, may_post: self.model.queue_format().is_some() });
                 if memory.node.is_none() {
                     first_read = Box::pin(self.read_first(context, &session, memory)).await?;
                     if memory.dedupe.is_none() {
@@ -175,6 +179,16 @@ impl<M: Model> Ledger<M> {
             if self.is_deduped && memory.dedupe_version().is_none() && node.version().is_some() {
                 batch.requeue();
                 self.create_dedupe(context, &session, memory).await?;
+                continue;
+            }
+            if let Some(changes) = memory.queue.posts_under.and_then(|_| encode_changes::<M>(batch.changes()))
+            {
+                memory.node = Some(node);
+                if let Some((before, now)) = Box::pin(self.post(context, &session, &changes, memory)).await? {
+                    batch.plan(&self.model, before, now);
+                    return Ok(());
+                }
+                batch.requeue();
                 continue;
             }
             if !self.ensure_marker(&session, &node).await? {

@@ -9,7 +9,7 @@ use crate::counters::counter::likely_value;
 use crate::counters::stripes::is_stripe;
 use crate::counters::window_counter;
 use crate::groups::is_reserved;
-use crate::ledger::{STRIPED_MARKER, is_record};
+use crate::ledger::{STRIPED_MARKER, is_queue, is_record};
 use crate::limits::miss_guard::{TOMBSTONE, has_misses, is_key};
 use crate::limits::rate_limiter;
 use crate::locks::queue::identity;
@@ -177,7 +177,8 @@ impl Node {
         let may_be_group = is_listed && self.may_be_group();
         let member = names.iter().filter(|name| may_be_group && may_be_member(name)).min().cloned();
         let first = self.queue.as_ref().map(|queue| queue.first.as_str());
-        let is_private = |name: &str| is_record(name) || is_stripe(name) || name.starts_with(TOMBSTONE);
+        let is_private =
+            |name: &str| is_record(name) || is_queue(name) || is_stripe(name) || name.starts_with(TOMBSTONE);
         let mut keys = 0..NODES_PER_READ;
         let mut is_read = |name: &str| {
             let is_queued = first.is_some() && ContenderName::parse(name).is_some_and(|name| name.is_known());

@@ -10,6 +10,7 @@ mod bare_guards;
 mod call_order;
 mod counter;
 mod counter_outcomes;
+mod counter_queue;
 mod counter_records;
 mod counter_sessions;
 mod crowd;

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use tokio::sync::oneshot;
 
-use super::CounterFormat;
 use super::format::text_error;
+use super::{CounterFormat, posted};
 use crate::counters::text::holds_text;
 use crate::error::{Error, ErrorCode, Result};
 use crate::ledger::{Model, Reply};
@@ -75,6 +75,8 @@ pub(crate) enum Update {
     },
     /// Sets the value only if the node holds bytes that are not a counter.
     Repair(i64),
+    /// Empties the node, so that it has the default of every handle.
+    Clear,
 }
 
 /// An update with the bounds of the handle that requested it.
@@ -98,6 +100,7 @@ impl Change {
             Update::Set(value) | Update::CompareAndSet { new: value, .. } | Update::Repair(value) => {
                 value.into()
             }
+            Update::Clear => return Ok(None),
             Update::Add(delta) => i128::from(before) + i128::from(delta),
             Update::AddSaturating(delta) => bounds.saturate(format, i128::from(before) + i128::from(delta)),
         };
@@ -238,12 +241,28 @@ impl Model for CounterFormat {
         matches!(content, Content::Foreign(_))
     }
 
+    fn queue_format(&self) -> Option<String> {
+        Some(self.name().to_owned())
+    }
+
+    fn encode_change(change: &Change) -> Option<String> {
+        posted::encode(change)
+    }
+
+    fn decode_change(&self, text: &str) -> Option<Change> {
+        posted::decode(text).filter(|change| change.bounds.check(*self).is_ok())
+    }
+
     fn apply(&self, content: &mut Content, change: &Change, _: LeaderTimeRange) -> Result<(Applied, bool)> {
         let default = change.bounds.default;
         let before = match (content.value_or(default, change.is_explicit), change.update) {
             (Err(_), Update::Repair(_)) => default,
             (Ok(value), Update::Repair(_)) => {
                 return Ok((Applied { before: value, after: value, written: false }, false));
+            }
+            (Ok(before), Update::Clear) => {
+                let written = !matches!(std::mem::replace(content, Content::Nothing), Content::Nothing);
+                return Ok((Applied { before, after: default, written }, written));
             }
             (value, _) => value?,
         };

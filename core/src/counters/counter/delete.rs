@@ -2,27 +2,34 @@
 //!
 //! 1. Read the node behind a quorum sync. If it is missing, or is not the node that the first attempt read, the counter was deleted during
 //!    this call, and nothing is left to do. Nor is there if the node is only a directory: it has no data, no stripes, and other children.
-//! 2. Pin the node (`ledger/pin.rs`), and list its children. If it cannot have children, rely on its version instead of a pin.
-//! 3. One `multi` deletes the pin, the records, the stripes and the node. This is the moment at which the counter is deleted. If it is
+//! 2. Pin the node (`ledger/pin.rs`), list its children, and read the records. If it cannot have children, rely on its version instead.
+//! 3. One `multi` deletes the pin, the records, the queues, the stripes and the node. This is the moment at which the counter is deleted. If it is
 //!    refused because children have come or gone, or if the reply is lost, go to 1. If it arrives late, it deletes nothing, because
 //!    its pin is gone.
 //! 4. If there are too many children for one request, first delete the records and merge the stripes, in pages, and go to 1.
 //!    Neither changes the sum.
 //! 5. If the node has other children, keep it, because it is also a directory. Merge its stripes and
 //!    set it to the default with an ordinary write (`ledger/writer.rs`), which is equivalent to deleting it.
+//! 6. Keep it too if a client may need its record for the result of a posted change, or has written it since step 2. Clear the node with an
+//!    ordinary write, and leave its removal to the last client (`ledger/cleared.rs`).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+use futures_util::future::join;
 
 use super::change::{Change, CounterReply, Update};
 use super::{Counter, CounterFormat, Encoding};
 use crate::context::Context;
 use crate::counters::stripes::{LIVE, is_stripe, live_marker_path, merge_stripes};
 use crate::error::{Error, ErrorCode, Result};
-use crate::ledger::{Ledger, NodePin, STRIPED_MARKER, delete_each, is_record, page_size};
+use crate::ledger::{
+    Ledger, Ledgers, NodePin, STRIPED_MARKER, UnusedChild, delete_each, is_queue, is_record, page_size,
+    unused_children,
+};
 use crate::metrics::Instruments;
 use crate::op::{Deadline, Op, Retry};
-use crate::path::ZnodePath;
+use crate::path::{ZnodePath, name_of};
 use crate::session::containers::MARKER_CHILD;
 use crate::session::{BatchedLink, Entry, Fault, Link, Refusal, Write};
 
@@ -35,7 +42,7 @@ struct Deletion {
     ledger: Arc<Ledger<CounterFormat>>,
     path: ZnodePath,
     encoding: Encoding,
-    /// The change that sets the counter to its default in step 5.
+    /// The change that sets the counter to its default in step 5 or 6.
     reset: Change,
     /// The transaction that created the node, once it has been read.
     czxid: Option<i64>,
@@ -44,13 +51,15 @@ struct Deletion {
     first_stripes: Option<BTreeSet<String>>,
     /// Whether the transaction that deletes the counter (step 3) was sent but not answered, and so may have been applied.
     is_in_doubt: bool,
+    /// Whether other clients need their records (step 6).
+    is_in_use: bool,
     stalls: usize,
 }
 
 /// The outcome of one attempt.
 enum Attempt {
     Deleted,
-    IsDirectory,
+    Stays,
     Again,
     Failed(Error),
 }
@@ -60,7 +69,8 @@ impl Counter {
     /// removed. The next change creates it again. Nothing happens if it does not exist.
     ///
     /// Like every change, a deletion is applied wholly and exactly once: changes that are made after it are never lost. The node
-    /// stays, with the default, if it has children that do not belong to the counter. If the path is that of a
+    /// stays, with the default, if it has children that do not belong to the counter. While other clients are busy with the counter,
+    /// the node is only emptied, and the last of them removes it. If the path is that of a
     /// [`StripedCounter`](crate::StripedCounter), all that was flushed is deleted. To set the counter back without removing the
     /// node, use [`set`](Counter::set).
     ///
@@ -99,6 +109,7 @@ impl Counter {
                 czxid: None,
                 first_stripes: None,
                 is_in_doubt: false,
+                is_in_use: false,
                 stalls: 0,
             };
             Ok(Op::new(&context.runtime().clone(), move |deadline| deletion.run(deadline))
@@ -131,14 +142,14 @@ impl Deletion {
     }
 
     /// Retries until the counter's node is deleted. Returns `false` if the node must stay, as when it has unrelated children
-    /// (step 5).
+    /// (steps 5 and 6).
     async fn remove(&mut self, retry: Retry) -> Result<bool> {
         loop {
             let session = self.context.session(retry).await?;
             let Ok(link) = session.link().await else { continue };
             match self.attempt(&link).await {
                 Ok(Attempt::Deleted) => return Ok(true),
-                Ok(Attempt::IsDirectory) => return Ok(false),
+                Ok(Attempt::Stays) => return Ok(false),
                 Ok(Attempt::Failed(error)) => return Err(error),
                 Ok(Attempt::Again)
                 | Err(Fault::Refused(Refusal::NoNode | Refusal::BadVersion) | Fault::Gone) => {}
@@ -169,39 +180,62 @@ impl Deletion {
         if is_only_directory(link, path, &node).await? {
             return Ok(Attempt::Deleted);
         }
-        let pin = match NodePin::create(&self.context, link, path).await {
+        let (pin, names) = join(NodePin::create(&self.context, link, path), link.children(path)).await;
+        let pin = match pin {
             Ok((_, pinned)) if pinned.czxid != node.czxid => return Ok(Attempt::Deleted),
             Ok((pin, _)) => Some(pin),
             Err(Fault::Refused(refusal)) if refusal != Refusal::NoNode => None,
             Err(fault) => return Err(fault),
         };
-        let (names, others): (Vec<_>, Vec<_>) =
-            link.children(path).await?.into_iter().partition(|name| is_record(name) || is_stripe(name));
-        let stripes = names.iter().filter(|name| is_stripe(name));
-        let first_stripes = self.first_stripes.get_or_insert_with(|| stripes.cloned().collect());
-        let has_first_stripes = names.iter().any(|name| first_stripes.contains(name));
-        // Keep the node if it has unrelated children. Also keep it if it has no pin and its version is -1: ZooKeeper takes -1 as
-        // "any version", so the delete could hit a node that was recreated meanwhile.
-        let stays = pin.is_none() && node.version == -1 || !others.is_empty();
+        let (stripes, mut names): (Vec<_>, Vec<_>) = names?.into_iter().partition(|name| is_stripe(name));
+        let is_directory = !names.iter().all(|name| is_record(name) || is_queue(name));
+        names.retain(|name| pin.as_ref().is_none_or(|pin| name_of(pin.path()) != name));
+        let first_stripes = self.first_stripes.get_or_insert_with(|| stripes.iter().cloned().collect());
+        let has_first_stripes = stripes.iter().any(|name| first_stripes.contains(name));
+        // Keep a node without a pin at version -1. ZooKeeper takes -1 as "any version", so the delete could hit a node that was
+        // recreated meanwhile.
+        let stays = pin.is_none() && node.version == -1 || is_directory || self.is_in_use;
         if stays && !has_first_stripes {
-            return Ok(Attempt::IsDirectory);
+            if self.is_in_use && !is_directory && !names.iter().any(|name| name == STRIPED_MARKER) {
+                self.reset.update = Update::Clear;
+            }
+            if self.is_in_use && pin.is_some() {
+                // Use a record even without `exactly_once`. It lets this client remove the node later, and makes an earlier
+                // attempt fail if that arrives late.
+                self.ledger =
+                    self.context.shared::<Ledgers<CounterFormat>>().ledger(&self.path, &self.encoding.format);
+            }
+            return Ok(Attempt::Stays);
         }
-        if stays || names.len() > page_size(path) {
-            return self.reduce_children(link, if stays { &[] } else { &names }, pin.as_ref()).await;
+        if stays || names.len() + stripes.len() >= page_size(path) {
+            return self.reduce_children(link, if stays { &[] } else { &names }).await;
         }
-        self.delete_all(link, &names, pin, &node).await
+        let Some(records) = self.unused(link, &names).await? else { return Ok(Attempt::Again) };
+        if node.stat().is_directory() || names.iter().any(|name| name == MARKER_CHILD) {
+            link.note_directory_delete(path);
+        }
+        self.delete_all(link, &records, &stripes, pin, &node).await
+    }
+
+    /// Returns the records and queues with these names. Returns `None`, and notes that, if one of them is in use (step 6).
+    async fn unused(&mut self, link: &Link, names: &[String]) -> Result<Option<Vec<UnusedChild>>, Fault> {
+        let (paths, own) = (names.iter().map(|name| self.path.child(name)), self.ledger.idle_record());
+        let own = own.as_ref().map(|(path, version)| (&**path, *version));
+        let unused = unused_children(link, paths.collect(), own).await?;
+        self.is_in_use |= unused.is_none();
+        Ok(unused)
     }
 
     /// Deletes the pin, the records, the stripes and the node in one transaction (step 3).
     async fn delete_all(
         &mut self,
         link: &Link,
-        names: &[String],
+        records: &[UnusedChild],
+        stripes: &[String],
         pin: Option<NodePin>,
         node: &Entry,
     ) -> Result<Attempt, Fault> {
-        let stripes: Vec<_> =
-            names.iter().filter(|name| is_stripe(name)).map(|name| self.path.child(name)).collect();
+        let stripes: Vec<_> = stripes.iter().map(|name| self.path.child(name)).collect();
         let mut paths = Vec::new();
         if !stripes.is_empty() {
             let stripes: Vec<_> = stripes.iter().map(String::as_str).collect();
@@ -209,15 +243,12 @@ impl Deletion {
                 paths.extend(children?.iter().any(|name| name == LIVE).then(|| live_marker_path(stripe)));
             }
         }
-        paths.extend(names.iter().map(|name| self.path.child(name)));
-        paths.retain(|path| pin.as_ref().is_none_or(|pin| pin.path() != path));
+        paths.extend(stripes);
         let mut writes = Vec::from_iter(pin.as_ref().map(NodePin::delete));
+        writes.extend(records.iter().map(UnusedChild::delete));
         writes.extend(paths.iter().map(|path| Write::Delete { path, version: None }));
         let version = pin.is_none().then_some(node.version);
         writes.push(Write::Delete { path: self.path.as_str(), version });
-        if node.stat().is_directory() || names.iter().any(|name| name == MARKER_CHILD) {
-            link.note_directory_delete(self.path.as_str());
-        }
         let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
         let Err(fault) = link.multi(&writes).await else {
             pin.into_iter().for_each(NodePin::forget);
@@ -227,6 +258,14 @@ impl Deletion {
         match fault.refusal() {
             // Another client has created a child since the listing, so start over.
             Some((Refusal::NotEmpty, member)) if member + 1 == writes.len() => Ok(Attempt::Again),
+            // Another client has written its record since it was read.
+            Some((Refusal::BadVersion, member)) if member + 1 < writes.len() => {
+                self.is_in_use = true;
+                Ok(Attempt::Again)
+            }
+            Some((Refusal::NotEmpty, member)) if matches!(writes.get(member), Some(Write::Delete { path, .. }) if is_queue(name_of(path))) => {
+                Ok(Attempt::Again)
+            }
             Some((Refusal::NotEmpty, _)) => {
                 let problem = "another program has created nodes below the records or stripes of its clients";
                 Ok(Attempt::Failed(self.error(ErrorCode::BadData, problem)))
@@ -237,21 +276,14 @@ impl Deletion {
 
     /// Merges all stripes, and deletes the records among `names` (step 4). Keeps the marker children, which stop the server from
     /// deleting a container.
-    async fn reduce_children(
-        &mut self,
-        link: &Link,
-        names: &[String],
-        pin: Option<&NodePin>,
-    ) -> Result<Attempt, Fault> {
+    async fn reduce_children(&mut self, link: &Link, names: &[String]) -> Result<Attempt, Fault> {
         let mut removed = merge_stripes(link, self.path.as_str(), i64::MAX, false).await?.len();
+        let is_marker = |name: &String| [MARKER_CHILD, STRIPED_MARKER].contains(&name.as_str());
+        let names: Vec<_> = names.iter().filter(|name| !is_marker(name)).cloned().collect();
         for names in names.chunks(page_size(self.path.as_str())) {
-            let records = names
-                .iter()
-                .filter(|name| is_record(name) && ![MARKER_CHILD, STRIPED_MARKER].contains(&name.as_str()));
-            let mut paths: Vec<_> = records.map(|name| self.path.child(name)).collect();
-            paths.retain(|path| pin.is_none_or(|pin| pin.path() != path));
-            let deletes: Vec<_> = paths.iter().map(|path| Write::Delete { path, version: None }).collect();
-            removed += delete_each(link, &deletes).await?;
+            let Some(records) = self.unused(link, names).await? else { return Ok(Attempt::Again) };
+            removed +=
+                delete_each(link, &records.iter().map(UnusedChild::delete).collect::<Vec<_>>()).await?;
         }
         self.stalls += usize::from(removed == 0);
         Ok(match self.stalls > MAX_STALLS {
@@ -271,7 +303,8 @@ async fn is_only_directory(link: &Link, path: &str, node: &Entry) -> Result<bool
         return Ok(false);
     }
     let names = link.children(path).await?;
-    if names.iter().all(|name| is_record(name)) || names.iter().any(|name| is_stripe(name)) {
+    if names.iter().all(|name| is_record(name) || is_queue(name)) || names.iter().any(|name| is_stripe(name))
+    {
         return Ok(false);
     }
     // Read the node again, because a stripe may have been merged into it before the listing.

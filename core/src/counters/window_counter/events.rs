@@ -198,6 +198,28 @@ impl Model for Window {
         Some(i64::try_from(begin).unwrap_or(i64::MAX))
     }
 
+    fn queue_format(&self) -> Option<String> {
+        Some(format!("window-{}-{}", self.micros, self.buckets))
+    }
+
+    fn encode_change(change: &Change) -> Option<String> {
+        Some(match *change {
+            Change::Add { n, max: None } => format!("a:{n}"),
+            Change::Add { n, max: Some(max) } => format!("a:{n}:{max}"),
+            Change::Count => "a:0".to_owned(),
+            Change::Reset => "r".to_owned(),
+        })
+    }
+
+    fn decode_change(&self, text: &str) -> Option<Change> {
+        Some(match text.split(':').collect::<Vec<_>>()[..] {
+            ["a", n] => Change::Add { n: n.parse().ok()?, max: None },
+            ["a", n, max] => Change::Add { n: n.parse().ok()?, max: Some(max.parse().ok()?) },
+            ["r"] => Change::Reset,
+            _ => return None,
+        })
+    }
+
     fn is_reset(change: &Change) -> bool {
         matches!(change, Change::Reset)
     }

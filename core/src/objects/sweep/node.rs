@@ -112,6 +112,7 @@ impl Node {
         let is_part = match (self.content, name_of(&child.path), child.content) {
             _ if child.children > 0 => false,
             (Expires(Kind::RateLimiter | Kind::WindowCounter, _), MARKER_CHILD, Empty { .. }) => true,
+            (Expires(Kind::WindowCounter, _), name, Empty { .. }) => ledger::is_queue(name),
             (Empty { .. }, _, Run(written)) if is_key => {
                 self.content = OnceKey(written);
                 true

@@ -4,18 +4,17 @@
 //! own ACL, and the operator's protection would be lost.
 
 use super::options::ClientOptions;
-use crate::session::protocol::{Acl, NodeAcl};
-
-/// Permission bits, as in `ZooDefs.Perms`.
-const READ: i32 = 1;
-const ALL: i32 = 31;
+use crate::session::protocol::{Acl, AclEntry, NodeAcl};
 
 impl Acl {
     /// Returns whether `self` gives anonymous clients the same permissions as `acl` does.
     fn is_as_open_as(self, acl: &NodeAcl) -> bool {
         let world = acl.entries.iter().filter(|entry| entry.scheme == "world");
         let world = world.map(|entry| entry.permissions).reduce(|all, more| all | more);
-        matches!((self, world), (Acl::Open, Some(ALL)) | (Acl::Read, Some(READ)) | (Acl::Creator, None))
+        matches!(
+            (self, world),
+            (Acl::Open, Some(AclEntry::ALL)) | (Acl::Read, Some(AclEntry::READ)) | (Acl::Creator, None)
+        )
     }
 }
 
@@ -36,7 +35,10 @@ impl ClientOptions {
         found.sort_unstable();
         // Compare both with and without the certificate's identity, because servers add it only if they ask for client certificates.
         let has_own_identities = [true, false].into_iter().any(|x509| found == self.identities(x509));
-        is_like_own && has_own_identities && !acl.was_changed && others.iter().all(|it| it.permissions == ALL)
+        is_like_own
+            && has_own_identities
+            && acl.version == 0
+            && others.iter().all(|it| it.permissions == AclEntry::ALL)
     }
 
     /// Returns the identities that the servers put into the ACL of this client's nodes, sorted.

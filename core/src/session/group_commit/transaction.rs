@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use super::batched_link::BatchedLink;
 use super::write::FollowUp;
 use crate::session::protocol::limits::{MAX_BYTES, MAX_MEMBERS};
-use crate::session::protocol::{Fault, MultiFault, NodeMode, Write, Written};
+use crate::session::protocol::{AclEntry, Fault, MultiFault, NodeMode, Write, Written};
 
 type Outcome = Result<Vec<Written>, MultiFault>;
 
@@ -93,6 +93,7 @@ fn locate(batch: &[Transaction], member: usize) -> Option<(usize, usize)> {
 #[derive(Debug)]
 enum OwnedWrite {
     Create(Box<str>, Box<[u8]>, NodeMode),
+    CreateContainer(Box<str>, Box<[AclEntry]>),
     Set(Box<str>, Box<[u8]>, Option<i32>),
     Delete(Box<str>, Option<i32>),
     Check(Box<str>),
@@ -103,6 +104,7 @@ impl OwnedWrite {
     fn new(write: &Write<'_>) -> OwnedWrite {
         match *write {
             Write::Create { path, data, mode } => OwnedWrite::Create(path.into(), data.into(), mode),
+            Write::CreateContainer { path, acl } => OwnedWrite::CreateContainer(path.into(), acl.into()),
             Write::Set { path, data, version } => OwnedWrite::Set(path.into(), data.into(), version),
             Write::Delete { path, version } => OwnedWrite::Delete(path.into(), version),
             Write::Check { path } => OwnedWrite::Check(path.into()),
@@ -113,6 +115,7 @@ impl OwnedWrite {
     fn borrowed(&self) -> Write<'_> {
         match self {
             OwnedWrite::Create(path, data, mode) => Write::Create { path, data, mode: *mode },
+            OwnedWrite::CreateContainer(path, acl) => Write::CreateContainer { path, acl },
             OwnedWrite::Set(path, data, version) => Write::Set { path, data, version: *version },
             OwnedWrite::Delete(path, version) => Write::Delete { path, version: *version },
             OwnedWrite::Check(path) => Write::Check { path },

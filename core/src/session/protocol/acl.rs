@@ -53,8 +53,8 @@ impl Acl {
 #[derive(Debug)]
 pub(crate) struct NodeAcl {
     pub(crate) entries: Vec<AclEntry>,
-    /// `true` if the ACL was set after the node was created, which zkcoord never does.
-    pub(crate) was_changed: bool,
+    /// The number of times that the ACL was set after the node was created, which zkcoord never does.
+    pub(crate) version: i32,
     pub(crate) stat: Stat,
 }
 
@@ -68,9 +68,24 @@ impl NodeAcl {
 }
 
 /// The permissions of one identity.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct AclEntry {
     pub(crate) permissions: i32,
     pub(crate) scheme: String,
     pub(crate) id: String,
+}
+
+impl AclEntry {
+    /// Permission bits, as in `ZooDefs.Perms`.
+    pub(crate) const READ: i32 = 1;
+    const WRITE: i32 = 2;
+    const CREATE: i32 = 4;
+    const DELETE: i32 = 8;
+    pub(crate) const ALL: i32 = 31;
+
+    /// Returns whether the identity may also read and write the node and delete its children, if it may create any.
+    pub(crate) fn writes_if_it_creates(&self) -> bool {
+        let others = AclEntry::READ | AclEntry::WRITE | AclEntry::DELETE;
+        self.permissions & AclEntry::CREATE == 0 || self.permissions & others == others
+    }
 }

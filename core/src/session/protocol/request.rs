@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::acl::AclEntry;
 use super::fault::Fault;
 
 /// The kinds of nodes that recipes create.
@@ -46,8 +47,8 @@ pub(crate) struct Entry {
     pub(crate) mtime: i64,
     /// The session that an ephemeral node belongs to, or 0 for other nodes.
     pub(crate) owner: i64,
-    /// `true` if its ACL was set after its creation, which zkcoord never does.
-    pub(crate) acl_was_changed: bool,
+    /// The number of times that its ACL was set after its creation, which zkcoord never does.
+    pub(crate) acl_version: i32,
     pub(crate) children: Children,
 }
 
@@ -128,6 +129,11 @@ pub(crate) enum Write<'a> {
         data: &'a [u8],
         mode: NodeMode,
     },
+    /// Creates an empty container with this ACL, instead of the client's.
+    CreateContainer {
+        path: &'a str,
+        acl: &'a [AclEntry],
+    },
     Set {
         path: &'a str,
         data: &'a [u8],
@@ -156,6 +162,10 @@ impl Write<'_> {
         match self {
             Write::Create { path, data, .. } | Write::Set { path, data, .. } => {
                 path.len() + data.len() + OVERHEAD_BYTES
+            }
+            Write::CreateContainer { path, acl } => {
+                let entries = acl.iter().map(|entry| entry.scheme.len() + entry.id.len() + 12);
+                path.len() + entries.sum::<usize>() + OVERHEAD_BYTES
             }
             Write::Delete { path, .. } | Write::Check { path } | Write::CheckVersion { path, .. } => {
                 path.len() + OVERHEAD_BYTES

@@ -151,6 +151,11 @@ impl Client {
                 Write::Create { path, data, mode } => {
                     writer.add_create(path, data, &self.create_options(mode))
                 }
+                Write::CreateContainer { path, acl } => {
+                    let entries: Vec<_> = acl.iter().map(zk::Acl::from).collect();
+                    let options = create_mode(NodeMode::Container).with_acls(zk::Acls::new(&entries));
+                    writer.add_create(path, b"", &options)
+                }
                 Write::Set { path, data, version } => writer.add_set_data(path, data, version),
                 Write::Delete { path, version } => writer.add_delete(path, version),
                 Write::Check { path } => writer.add_check_version(path, -1),
@@ -182,7 +187,7 @@ impl Client {
         let (entries, stat) = self.zk.get_acl(path).await?;
         Ok(NodeAcl {
             entries: entries.iter().map(Into::into).collect(),
-            was_changed: stat.aversion != 0,
+            version: stat.aversion,
             stat: (&stat).into(),
         })
     }

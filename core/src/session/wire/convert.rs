@@ -95,17 +95,7 @@ impl From<(Vec<u8>, zk::Stat)> for Entry {
     fn from((data, stat): (Vec<u8>, zk::Stat)) -> Entry {
         let children = Children::from(&stat);
         let zk::Stat { version, czxid, mzxid, ctime, mtime, ephemeral_owner: owner, .. } = stat;
-        Entry {
-            data,
-            version,
-            czxid,
-            mzxid,
-            ctime,
-            mtime,
-            owner,
-            acl_was_changed: stat.aversion != 0,
-            children,
-        }
+        Entry { data, version, czxid, mzxid, ctime, mtime, owner, acl_version: stat.aversion, children }
     }
 }
 
