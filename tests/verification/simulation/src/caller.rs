@@ -37,6 +37,8 @@ pub struct Caller {
     pub own_timeout: Option<Millis>,
     /// The path of a guarded set, which is indeterminate if its directory is deleted before it gets the marker.
     pub marks: Option<String>,
+    /// Another program deletes the records of clients, which makes their posted changes indeterminate.
+    pub loses_records: bool,
     /// Set when the program's service is to end. The service holds a receiver until it has.
     pub service: Arc<watch::Sender<bool>>,
     /// The locks that the program's tasks were granted.
@@ -177,7 +179,11 @@ impl Caller {
                     });
                 check!(
                     ResponseWasMissed,
-                    is_due || has_vanished || self.is_closing() || self.host.has_disconnected_since(started),
+                    is_due
+                        || has_vanished
+                        || self.loses_records
+                        || self.is_closing()
+                        || self.host.has_disconnected_since(started),
                     "{what}"
                 );
             }

@@ -58,7 +58,7 @@ checks! {
     // repeated_run.rs
     TriggerCostsNoScheduledRun,
     // counter.rs
-    CounterIsLinearizable, WatchReportsOnlyChanges,
+    CounterIsLinearizable, DeletedCounterIsRemoved, WatchReportsOnlyChanges,
     // crash_loop.rs
     CrashLoopCostsOneShare,
     // functions.rs

@@ -41,6 +41,7 @@ pub async fn connect(plan: &Plan, grace: Millis) -> Caller {
                     connected: Span::since(began),
                     own_timeout: None,
                     marks: None,
+                    loses_records: false,
                     service: Arc::default(),
                     grants: Arc::default(),
                 };

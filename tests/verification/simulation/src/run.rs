@@ -21,7 +21,7 @@ use zkcoord_world::{self as world, Detail, History, Host, Violation};
 use crate::caller::Caller;
 use crate::plan::Plan;
 use crate::random::{one_of, up_to};
-use crate::workloads::{Choice, Workload, crowds, nested, year};
+use crate::workloads::{Choice, Workload, counter_queues, crowds, nested, year};
 use crate::{faults, program};
 
 /// The time after the work within which a run must end.
@@ -59,6 +59,7 @@ async fn run_here(seed: u64, workloads: &[Choice], detail: Detail) -> Report {
         year::NAME => year::plan(),
         nested::NAME => nested::plan(),
         crowds::RATE_LIMITER | crowds::PAID_API => crowds::plan(),
+        counter_queues::COUNTER | counter_queues::WINDOW_COUNTER => counter_queues::plan(),
         _ => Plan::random(),
     };
     world::begin(plan.latency, Ensemble::with_journal(plan.servers.clone()), detail);

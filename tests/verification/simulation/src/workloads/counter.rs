@@ -13,6 +13,7 @@ use zkcoord::{Counter, CounterFormat, ErrorCode, Op, Result};
 use zkcoord_world::{Host, sleep};
 
 use super::Workload;
+use super::counter_queues::{count_requests, meddle};
 use super::linearizability::{Action, Answer, Call, DAMAGED, MAX_CALLS, unexplained};
 use super::span::{Moment, Span, change, has_raced_to_create, value};
 use super::watches::{check_current, current_period};
@@ -37,6 +38,12 @@ pub struct Counters {
     is_damaged: bool,
     /// Some handles have `exactly_once(false)`.
     without_records: bool,
+    /// The share of reads and deletions that are replaced by other changes, so that the hosts crowd the counter.
+    crowding: f64,
+    /// The share of steps in which another program meddles with the queue.
+    meddling: f64,
+    /// That program also deletes records.
+    loses_records: bool,
     calls_per_counter: usize,
     histories: Mutex<Vec<Vec<Call>>>,
     /// The beginning of the latest add of each host to each counter that succeeded, so that the host had its record then.
@@ -59,6 +66,9 @@ impl Counters {
             recorded: Mutex::default(),
             unrecorded: Mutex::default(),
             without_records: chance(0.25),
+            crowding: 0.0,
+            meddling: 0.0,
+            loses_records: false,
             calls_per_counter: one_of(&[4, 20, 100]),
             histories: Mutex::new(vec![Vec::new(); depth]),
         }
@@ -66,6 +76,21 @@ impl Counters {
 
     pub fn damaged() -> Counters {
         Counters { is_damaged: true, deletes: false, depth: 1, ..Counters::new() }
+    }
+
+    /// Returns counters for the plans of `counter_queues.rs`.
+    pub fn crowded() -> Counters {
+        let counters = if chance(0.1) { Counters::damaged() } else { Counters::new() };
+        let meddling = one_of(&[0.0, 0.0, 0.1]);
+        Counters {
+            depth: 1,
+            histories: Mutex::new(vec![Vec::new()]),
+            crowding: 0.8,
+            meddling,
+            loses_records: meddling > 0.0 && chance(0.5),
+            calls_per_counter: 100,
+            ..counters
+        }
     }
 
     /// Returns counters of which several are in use at a time, each for a few calls.
@@ -107,6 +132,16 @@ impl Counters {
         })
     }
 
+    /// Checks that no counter is left that a deletion has only emptied, unless something may have disturbed its last client.
+    fn check_removal(&self, caller: &Caller, number: usize) {
+        let (plan, path) = (&caller.plan, self.path(number));
+        let is_disturbed = !plan.faults.is_empty() || plan.lifetime.is_some() || plan.has_sweeps;
+        if self.deletes && self.depth == 1 && self.meddling == 0.0 && !is_disturbed {
+            let nodes = Period::begin(caller).nodes(&path);
+            check!(DeletedCounterIsRemoved, !nodes.iter().any(|node| node.has_held("")), "{path} is empty");
+        }
+    }
+
     fn choose(&self) -> usize {
         let mut histories = self.histories.lock();
         let number = histories.len() - 1 - fastrand::usize(..histories.len().min(self.depth * self.width));
@@ -122,7 +157,11 @@ impl Workload for Counters {
     fn step<'a>(&'a self, caller: &'a Caller) -> BoxFuture<'a, ()> {
         async move {
             let number = self.choose();
-            let exactly_once = !(self.without_records && chance(0.5));
+            if self.meddling > 0.0 && chance(self.meddling) {
+                return meddle(caller, &self.path(number), self.loses_records).await;
+            }
+            let caller = &Caller { loses_records: self.loses_records, ..caller.clone() };
+            let exactly_once = !(self.without_records && chance(0.5 - self.crowding / 2.0));
             let mut counter = self.counter(caller, number).exactly_once(exactly_once);
             let mut bounds = range(self.format);
             if chance(0.25) {
@@ -149,6 +188,8 @@ impl Workload for Counters {
                         .map(answer_to);
                 let (span, bounds) = (Span::since(began), range(self.format));
                 calls.push(Call { what: "last get", action: Action::Get, bounds, span, answer });
+                count_requests(caller, &self.path(number));
+                self.check_removal(caller, number);
                 if self.was_deleted_under_a_write(number, &calls) {
                     continue;
                 }
@@ -185,7 +226,8 @@ impl Handle<'_> {
                 _ => None,
             });
         let done = |()| Answer::Done(true);
-        match fastrand::u32(..16) {
+        let crowding = self.workload.crowding;
+        match fastrand::u32(if crowding > 0.0 && chance(crowding) { 5..16 } else { 0..16 }) {
             0 | 1 => self.read("get", Moment::now(), counter.get(), |value| value).await,
             2 => self.read("versioned", Moment::now(), counter.versioned(), |read| read.value).await,
             3 => self.read("get_stale", Moment::FIRST, counter.get_stale(), |value| value).await,
@@ -209,7 +251,7 @@ impl Handle<'_> {
             12..15 if self.workload.is_damaged => {
                 self.change("repair", Action::Repair(new), counter.repair(new), Answer::Done).await
             }
-            11 | 12 if self.workload.deletes => {
+            11 | 12 if self.workload.deletes && (crowding == 0.0 || !chance(crowding)) => {
                 self.change("delete", Action::Set(default), counter.delete(), done).await;
             }
             _ => self.change("add", Action::Add(n), counter.add(n), Answer::Value).await,
@@ -263,6 +305,7 @@ impl Handle<'_> {
             let took_the_record =
                 |call: &Call| call.what == "delete" && call.span != Span::NONE && recorded < call.span.ended;
             !self.exactly_once
+                || self.workload.loses_records
                 || matches!(action, Action::Damage)
                 || has_raced_to_create(Period::since(self.caller, span.began.time), &path)
                 || calls.iter().enumerate().any(|(other, call)| other != index && took_the_record(call))

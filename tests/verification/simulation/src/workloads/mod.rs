@@ -8,6 +8,7 @@ mod connections;
 mod contention;
 mod controlled_jobs;
 mod counter;
+pub mod counter_queues;
 mod crash_loop;
 pub mod crowds;
 mod digits;
@@ -114,10 +115,12 @@ const ALL: &[Choice] = &[
     (nested::NAME, |_| Arc::new(nested::Nested::default())),
     ("counter", |_| Arc::new(counter::Counters::new())),
     ("damaged-counter", |_| Arc::new(counter::Counters::damaged())),
+    (counter_queues::COUNTER, |_| Arc::new(counter::Counters::crowded())),
     ("many-keys", |_| Arc::new(many_keys::ManyKeys::new())),
     ("unique-numbers", |_| Arc::new(unique_numbers::UniqueNumbers::default())),
     ("striped-counter", |_| Arc::new(striped_counter::StripedCounters::new())),
     ("window-counter", |plan| Arc::new(window_counter::WindowCounters::new(plan))),
+    (counter_queues::WINDOW_COUNTER, |plan| Arc::new(window_counter::WindowCounters::crowded(plan))),
     ("value", |_| Arc::new(value::Values::new())),
     ("rate-limiter", |plan| Arc::new(rate_limiter::RateLimiters::new(plan))),
     ("paid-api", |plan| Arc::new(paid_api::PaidApi::new(plan))),

@@ -9,6 +9,7 @@ use zkcoord::{ErrorCode, Result, WindowCounter};
 use zkcoord_world::sleep;
 
 use super::Workload;
+use super::counter_queues::count_requests;
 use super::digits::{MAX_ADDS, amount, is_sum_of, times};
 use super::span::{Clocks, Moment, Span, change, has_raced_to_create, millis, value};
 use crate::caller::{Caller, Patience};
@@ -23,7 +24,8 @@ pub struct WindowCounters {
     windows: Vec<u64>,
     resets: bool,
     buckets: u32,
-
+    /// The hosts rarely count or pause, so that they crowd the counter.
+    is_crowded: bool,
     /// The number of counters in use at a time. The second is below the first.
     depth: usize,
     histories: Mutex<Vec<History>>,
@@ -54,10 +56,16 @@ impl WindowCounters {
             windows: (0..one_of(&[1, 1, 2])).map(|_| one_of(&[200, 1000, 7001, 60_000, 3_600_000])).collect(),
             resets: chance(0.3),
             buckets: one_of(&[1, 3, 60, 200]),
-
+            is_crowded: false,
             depth,
             histories: Mutex::new(vec![History::default(); depth]),
         }
+    }
+
+    /// Returns counters for the plans of `counter_queues.rs`.
+    pub fn crowded(plan: &Plan) -> WindowCounters {
+        let histories = Mutex::new(vec![History::default()]);
+        WindowCounters { is_crowded: true, depth: 1, histories, ..WindowCounters::new(plan) }
     }
 
     fn path(&self, number: usize) -> String {
@@ -155,11 +163,11 @@ impl Workload for WindowCounters {
         async move {
             let number = self.histories.lock().len() - 1 - fastrand::usize(..self.depth);
             let window = one_of(&self.windows);
-            if chance(0.05) {
+            if chance(0.05) && !self.is_crowded {
                 // Some calls come at the moment at which the last events expire, and the node is deleted.
                 sleep(fastrand::u64(..2 * window.min(30_000))).await;
             }
-            match fastrand::u8(..20) {
+            match fastrand::u8(..if self.is_crowded { 11 } else { 20 }) {
                 0 if self.resets => self.reset(caller, number, window).await,
                 0..10 => self.add(caller, number, window).await,
                 _ => self.count(caller, number, window, Patience::random()).await,
@@ -173,6 +181,7 @@ impl Workload for WindowCounters {
             let (counters, window) = (self.histories.lock().len(), self.windows[0]);
             for number in 0..counters {
                 self.count(caller, number, window, Patience::Unlimited).await;
+                count_requests(caller, &self.path(number));
             }
             // An add that nobody disturbs.
             let began = Moment::now();
