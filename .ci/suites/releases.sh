@@ -69,6 +69,7 @@ shares_paths() {
         python $folder/upgrade_mixed.py "$packages" &&
         python $folder/upgrade_semaphore.py "$packages" &&
         PYTHONPATH=tests/kit/python python $folder/upgrade_crowd.py "$packages" &&
+        PYTHONPATH=tests/kit/python python $folder/upgrade_counter.py "$packages" &&
         PYTHONPATH=tests/kit/python python $folder/upgrade_jobs.py "$packages"
 }
 
