@@ -1,27 +1,34 @@
 //! A network between the contestants and a server: whatever passes arrives a fixed time later.
 //!
 //! The proxy of the test kit decodes and logs each frame, which costs more time than a short delay. This one passes on
-//! bytes. A delay does not limit the throughput: the next bytes are read while earlier ones are on their way.
+//! bytes. A delay does not limit the throughput: the next bytes are read while earlier ones are on their way. One thread
+//! delivers for all connections, so that a fleet's network takes little processor time from the server and the contestants.
 
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, Shutdown, TcpListener, TcpStream};
+use std::sync::Arc;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::Result;
 
-/// Bytes, and the time at which they arrive.
-type Packet = (Instant, Vec<u8>);
+/// Bytes on their way. An empty packet ends its connection.
+struct Packet {
+    due: Instant,
+    to: Arc<TcpStream>,
+    bytes: Vec<u8>,
+}
 
 /// Starts the network and returns the address for the contestants. It lasts as long as this process.
 pub(crate) fn start(server: String, round_trip: Duration) -> Result<String> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let address = listener.local_addr()?.to_string();
+    let (packets, receiver) = channel();
+    thread::spawn(move || deliver(&receiver));
     thread::spawn(move || {
-        wake_in_time();
         for client in listener.incoming().map_while(std::result::Result::ok) {
-            if let Err(error) = connect(client, &server, round_trip / 2) {
+            if let Err(error) = connect(client, &server, round_trip / 2, &packets) {
                 eprintln!("bench: a connection through the delay failed: {error}");
             }
         }
@@ -29,7 +36,7 @@ pub(crate) fn start(server: String, round_trip: Duration) -> Result<String> {
     Ok(address)
 }
 
-/// Asks Linux to end the sleep of this thread, and of the threads that it starts, without the usual 50 microseconds of
+/// Asks Linux to end the sleep of this thread without the usual 50 microseconds of
 /// tolerance. Where this is not possible, the delays are longer by so much.
 fn wake_in_time() {
     let thread = std::fs::read_link("/proc/thread-self").unwrap_or_default();
@@ -39,37 +46,39 @@ fn wake_in_time() {
     }
 }
 
-fn connect(client: TcpStream, server: &str, one_way: Duration) -> Result<()> {
+fn connect(client: TcpStream, server: &str, one_way: Duration, packets: &Sender<Packet>) -> Result<()> {
     let server = TcpStream::connect(server)?;
     client.set_nodelay(true)?;
     server.set_nodelay(true)?;
     for (from, to) in [(client.try_clone()?, server.try_clone()?), (server, client)] {
-        let (sender, receiver) = channel();
-        thread::spawn(move || receive(from, one_way, &sender));
-        thread::spawn(move || deliver(to, &receiver));
+        let packets = packets.clone();
+        thread::spawn(move || receive(from, &Arc::new(to), one_way, &packets));
     }
     Ok(())
 }
 
-fn receive(mut from: TcpStream, one_way: Duration, packets: &Sender<Packet>) {
+fn receive(mut from: TcpStream, to: &Arc<TcpStream>, one_way: Duration, packets: &Sender<Packet>) {
     let mut buffer = vec![0; 64 * 1024];
-    // An error ends the connection like its orderly end.
-    while let Ok(length @ 1..) = from.read(&mut buffer) {
-        if packets.send((Instant::now() + one_way, buffer[..length].to_vec())).is_err() {
+    loop {
+        // An error ends the connection like its orderly end.
+        let length = from.read(&mut buffer).unwrap_or(0);
+        let packet =
+            Packet { due: Instant::now() + one_way, to: to.clone(), bytes: buffer[..length].to_vec() };
+        if packets.send(packet).is_err() || length == 0 {
             break;
         }
     }
 }
 
-fn deliver(mut to: TcpStream, packets: &Receiver<Packet>) {
-    for (due, bytes) in packets {
+fn deliver(packets: &Receiver<Packet>) {
+    wake_in_time();
+    for Packet { due, to, bytes } in packets {
         thread::sleep(due.saturating_duration_since(Instant::now()));
-        if to.write_all(&bytes).is_err() {
-            break;
+        if bytes.is_empty() || (&*to).write_all(&bytes).is_err() {
+            // An error means that the connection has already ended.
+            drop(to.shutdown(Shutdown::Both));
         }
     }
-    // An error means that the connection has already ended.
-    drop(to.shutdown(Shutdown::Both));
 }
 
 #[cfg(test)]
