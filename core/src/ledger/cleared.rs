@@ -70,8 +70,8 @@ pub(super) async fn delete_if_cleared(link: &Link, record: &str, unmarked: &[u8]
     });
     let (_either, entry) = join(link.multi(unmark.as_slice()), link.get(node)).await;
     let entry = entry?;
-    // A node at version 0 was created empty, by somebody who may need it.
-    if !entry.data.is_empty() || matches!(entry.version, -1 | 0) {
+    // Keep a node that somebody else has created empty. ZooKeeper takes the version -1 as "any version".
+    if !entry.data.is_empty() || entry.version == -1 || entry.version == 0 && entry.czxid != own.czxid {
         return Ok(());
     }
     for _ in 0..MAX_ATTEMPTS {
