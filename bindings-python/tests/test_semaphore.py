@@ -1,6 +1,6 @@
 import pytest
 import zkcoord
-from conftest import Background, Sandbox
+from conftest import Background, Sandbox, eventually
 from zkcoord import Client
 
 
@@ -37,7 +37,7 @@ def test_the_first_try_gets_a_permit_and_waits_for_its_answer_only(sandbox: Sand
     assert client.rate_limiter("/r", permits=1, per=60).try_acquire(timeout=20)
 
 
-def test_holders_and_waiters_are_listed_and_another_number_is_refused(
+def test_holders_and_waiters_are_listed_and_a_larger_number_waits_behind_them(
     sandbox: Sandbox, client: Client
 ) -> None:
     semaphore = client.semaphore("/s", 3)
@@ -48,10 +48,17 @@ def test_holders_and_waiters_are_listed_and_another_number_is_refused(
         assert [one.role for one in semaphore.inspect(timeout=20)] == ["holder"] * 3 + ["waiter"]
         with pytest.raises(zkcoord.AcquireTimeout, match="all are held by "):
             semaphore.acquire(timeout=0)
-        with pytest.raises(zkcoord.InvalidArgument, match=r'permits "4": the semaphore /s has 3 permits'):
-            client.semaphore("/s", 4).try_acquire()
-        assert client.semaphore("/s", 4).inspect().warnings
+        assert client.semaphore("/s", 4).try_acquire() is None
     waiter.finish()
-    client.counter("/s", format="i32").set(4)
     with client.semaphore("/s", 4).acquire(permits=4, timeout=20):
         pass
+
+
+def test_another_number_is_warned_of_once(sandbox: Sandbox, client: Client, caplog: pytest.LogCaptureFixture) -> None:
+    with sandbox.client().semaphore("/s", 1):
+        waiter = Background(lambda: sandbox.client().semaphore("/s", 1).acquire().release())
+        sandbox.await_children("/s/locks", 1)
+        for _ in range(3):
+            assert client.semaphore("/s", 5).try_acquire() is None
+    waiter.finish()
+    assert eventually(lambda: caplog.text.count("the semaphore /s 5 permits, but another client") == 1)

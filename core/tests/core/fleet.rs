@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{Sandbox, TIMEOUT, all_at_once, started};
-use zkcoord::{Client, CounterFormat, ErrorCode};
+use zkcoord::Client;
 use zkcoord_testkit::{Frame, Op, Proxy};
 
 fn done<T: Send + 'static>(op: zkcoord::Op<T>) -> T {
@@ -66,15 +66,6 @@ fn a_permit_costs_five_requests_and_six_on_a_new_path() {
         let (proxy, client) = connect(&sandbox);
         assert_eq!(cost(&proxy, client.semaphore(path, 3).acquire(1)), [1, multis, 3], "{path}");
     }
-}
-
-#[test]
-fn a_semaphore_whose_gate_is_new_keeps_its_number() {
-    let sandbox = Sandbox::new();
-    let (_proxy, client) = connect(&sandbox);
-    done(client.counter("/app/gpus").format(CounterFormat::I32).set(2));
-    let refused = client.semaphore("/app/gpus", 3).acquire(1).timeout(TIMEOUT).wait();
-    assert_eq!(refused.unwrap_err().code(), ErrorCode::InvalidArgument);
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn all_kinds_of_objects_are_listed_with_their_holders_and_waiters() {
             ("once", "/jobs/report", None, 0, "done by holder"),
             ("election", "/leader", by_holder, 0, ""),
             ("rate_limiter", "/limits/api", None, 0, "100 per 1s"),
-            ("semaphore", "/limits/gpus", by_holder, 0, "2 of 5 permits held"),
+            ("semaphore", "/limits/gpus", by_holder, 0, "2 permits held"),
             ("rw_lock", "/locks/catalog", by_holder, 0, "2 readers"),
             ("value", "/locks/config", None, 0, "10 bytes"),
             ("rw_lock", "/locks/kazoo", by_holder, 0, ""),

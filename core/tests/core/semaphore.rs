@@ -269,54 +269,37 @@ fn a_try_does_not_wait_for_a_caller_that_waits_for_more_permits() {
 }
 
 #[test]
-fn a_client_with_another_number_of_permits_is_told() {
+fn each_caller_keeps_to_its_own_number_of_permits() {
     let sandbox = Sandbox::new();
-    let client = sandbox.client();
-    let guard = client.semaphore("/sem", 3).acquire(1).wait().unwrap();
-    assert_eq!(sandbox.observer.data(&sandbox.path("/sem")).unwrap().unwrap().0, [0, 0, 0, 3]);
-    let five = sandbox.client().semaphore("/sem", 5);
-    for error in [
-        five.acquire(1).timeout(TIMEOUT).wait().unwrap_err(),
-        five.try_acquire(1).wait().unwrap_err(),
-        five.acquire(1).timeout(Duration::ZERO).wait().unwrap_err(),
-    ] {
-        assert_eq!(error.code(), ErrorCode::InvalidArgument, "{error}");
-        assert!(error.message().contains("permits \"5\": the semaphore /sem has 3 permits"), "{error}");
-    }
-    let warnings = five.inspect().wait().unwrap().warnings;
-    assert!(
-        warnings.len() == 1 && warnings[0].contains("5 permits, but the semaphore /sem has 3 permits"),
-        "{warnings:?}"
-    );
-    sandbox.await_children("/sem/locks", 0);
-    // The number is changed on purpose, while a permit is held.
-    client.counter("/sem").format(zkcoord::CounterFormat::I32).set(5).wait().unwrap();
-    let all = five.acquire(4).timeout(TIMEOUT).wait().unwrap();
-    assert_eq!(
-        client.semaphore("/sem", 3).try_acquire(1).wait().unwrap_err().code(),
-        ErrorCode::InvalidArgument
-    );
-    drop((guard, all));
-    sandbox.await_children("/sem/leases", 0);
+    let [two, five] = [2, 5].map(|permits| sandbox.client().semaphore("/sem", permits));
+    let first = two.acquire(2).wait().unwrap();
+    let more = five.acquire(2).timeout(TIMEOUT).wait().unwrap();
+    assert!(two.try_acquire(1).wait().unwrap().is_none());
+    let mut smaller = two.acquire(1);
+    assert!(is_waiting(&mut smaller));
+    sandbox.await_children("/sem/locks", 1);
+    let mut larger = five.acquire(1);
+    assert!(is_waiting(&mut larger), "it would starve the smaller number if it passed");
+    assert!(five.try_acquire(1).wait().unwrap().is_none());
+    first.release().wait().unwrap();
+    assert!(is_waiting(&mut smaller), "two permits are still held");
+    more.release().wait().unwrap();
+    drop([smaller, larger].map(|mut call| call.wait_for(TIMEOUT).unwrap().unwrap()));
+    assert_eq!(sandbox.observer.data(&sandbox.path("/sem")).unwrap().unwrap().0, b"");
 }
 
 #[test]
-fn a_waiter_is_told_when_the_number_of_permits_changes_and_blocks_nobody() {
+fn a_stored_number_of_permits_stays_and_is_only_warned_of() {
     let sandbox = Sandbox::new();
-    let client = sandbox.client();
-    let guard = client.semaphore("/sem", 1).acquire(1).timeout(TIMEOUT).wait().unwrap();
-    let mut waiting: Vec<_> = (0..2).map(|_| client.semaphore("/sem", 1).acquire(1)).collect();
-    assert!(waiting.iter_mut().all(is_waiting));
-    client.counter("/sem").format(zkcoord::CounterFormat::I32).set(5).wait().unwrap();
-    let all = sandbox.client().semaphore("/sem", 5).acquire(4).timeout(TIMEOUT).wait().unwrap();
-    for waiter in &mut waiting {
-        let error = waiter.wait_for(TIMEOUT).expect("told").unwrap_err();
-        assert_eq!(error.code(), ErrorCode::InvalidArgument, "{error}");
-        assert!(error.message().contains("permits \"1\": the semaphore /sem has 5 permits"), "{error}");
-    }
-    drop((guard, all));
-    sandbox.await_children("/sem/leases", 0);
-    sandbox.await_children("/sem/locks", 0);
+    sandbox.observer.create(&sandbox.path("/sem"), &[0, 0, 0, 3]).unwrap();
+    let five = sandbox.client().semaphore("/sem", 5);
+    let _all = five.acquire(5).timeout(TIMEOUT).wait().unwrap();
+    let warnings = five.inspect().wait().unwrap().warnings;
+    assert!(
+        matches!(&warnings[..], [only] if only.contains("5 permits") && only.contains("says 3")),
+        "{warnings:?}"
+    );
+    assert_eq!(sandbox.observer.data(&sandbox.path("/sem")).unwrap().unwrap().0, [0, 0, 0, 3]);
 }
 
 #[test]

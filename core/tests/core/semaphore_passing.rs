@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting, settle};
-use zkcoord::{CounterFormat, ErrorCode, Guard, Op as Pending};
+use crate::support::{DEADLINE, OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
+use zkcoord::{ErrorCode, Guard, Op as Pending};
 use zkcoord_testkit::{Op, Proxy};
 
 /// Starts an acquire whose transaction is lost. Its node stays at the gate until the proxy accepts connections again.
@@ -70,26 +70,13 @@ fn a_waiter_gets_a_free_permit_when_a_larger_one_ahead_gives_up() {
 }
 
 #[test]
-fn permits_that_were_counted_under_another_total_are_not_granted() {
+fn nobody_passes_a_caller_with_another_total() {
     let sandbox = Sandbox::new();
-    let (proxy, rival) = (sandbox.proxy(), sandbox.client());
-    let client = sandbox.client_through(&proxy);
-    let _held = rival.semaphore("/sem", 2).acquire(1).wait().unwrap();
-    settle(&client);
-    proxy.clear_frames();
-    // The responses to the count take so long that the transaction can be held.
-    proxy.delay(Duration::from_millis(500));
-    let mut acquiring = client.semaphore("/sem", 2).acquire(1);
-    assert!(acquiring.wait_for(Duration::ZERO).is_none());
-    let listings =
-        |frames: &[zkcoord_testkit::Frame]| frames.iter().filter(|it| it.is_reply(Op::GetChildren)).count();
-    assert!(proxy.wait_for(TIMEOUT, |frames| listings(frames) == 2));
-    proxy.hold_requests(true);
-    rival.counter("/sem").format(CounterFormat::I32).set(1).wait().unwrap();
-    proxy.delay(Duration::ZERO);
-    proxy.hold_requests(false);
-    assert_eq!(acquiring.wait_for(TIMEOUT).unwrap().unwrap_err().code(), ErrorCode::InvalidArgument);
-    assert_eq!(sandbox.children("/sem/leases").len(), 1);
+    let (proxy, mut earlier) = stuck_at_the_gate(&sandbox, 2, 1);
+    let mut later = sandbox.client().semaphore("/sem", 5).acquire(2);
+    assert!(is_waiting(&mut later), "the earlier caller would get a third permit");
+    proxy.refuse(false);
+    assert!(granted(&mut earlier).token() < granted(&mut later).token());
 }
 
 #[test]

@@ -19,8 +19,8 @@ use crate::time::timed;
 /// A semaphore: a number of permits that all clients of the ensemble share. Callers wait in order of arrival. A request for
 /// many permits is never delayed by later requests for few.
 ///
-/// All clients that share the path must use the same number of permits. The first grant stores it in the node, as
-/// Curator's SharedCount would. The nodes are those of Curator's InterProcessSemaphoreV2.
+/// No caller takes permits beyond the number that its own handle gives, so a deploy can change that number. The nodes are
+/// those of Curator's InterProcessSemaphoreV2.
 pub struct zkcoord_semaphore(Semaphore);
 
 exported! {
@@ -54,9 +54,8 @@ exported! {
     /// Acquires `permits` permits, all at once, and blocks until they are held. Returns a new guard; free it with
     /// zkcoord_guard_free(), which releases them.
     ///
-    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is 0, more than 500, or more than the semaphore has, and
-    /// if other clients use the semaphore with another number of permits. The message of a timeout names holders.
-    /// Otherwise as zkcoord_mutex_acquire().
+    /// Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is 0, more than 500, or more than the semaphore has.
+    /// The message of a timeout names holders. Otherwise as zkcoord_mutex_acquire().
     #[must_use]
     fn zkcoord_semaphore_acquire(
         semaphore: Option<&zkcoord_semaphore>,
@@ -89,8 +88,8 @@ exported! {
 
 exported! {
     /// Reads the holders of permits, one entry for each permit, and after them the waiters. Blocks for the server's
-    /// answer. Returns a new queue; free it with zkcoord_queue_free(). A warning in it tells if the semaphore has
-    /// another number of permits.
+    /// answer. Returns a new queue; free it with zkcoord_queue_free(). A warning in it tells if Curator or
+    /// zkcoord 0.3 has stored another number of permits.
     ///
     /// Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses.
     fn zkcoord_semaphore_inspect(semaphore: Option<&zkcoord_semaphore>, timeout_ms: i64) -> *mut zkcoord_queue {

@@ -27,6 +27,7 @@ use std::task::{Poll, Waker};
 use parking_lot::Mutex;
 
 use super::node_name::Kind;
+use super::waiter_budget::Waiters;
 use crate::context::{Context, PerClient};
 use crate::path::ZnodePath;
 use crate::util::weak_map::WeakMap;
@@ -50,7 +51,7 @@ impl PerClient for Lines {
 }
 
 /// The calls of one client for one lock that have no place in its queue yet.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Line {
     tickets: u64,
     /// The calls by the numbers of their tickets.
@@ -64,6 +65,7 @@ struct Line {
     /// The same for the nodes of exclusive calls.
     last_exclusive_czxid: i64,
     awaited: Option<Awaited>,
+    waiters: Waiters,
 }
 
 /// The call whose node later ones wait for, before they send their creates (step 2).
@@ -87,6 +89,27 @@ impl Call {
 }
 
 impl Line {
+    fn new(waiters: Waiters) -> Line {
+        Line {
+            tickets: 0,
+            calls: BTreeMap::new(),
+            exclusive: BTreeSet::new(),
+            unsent_from: 0,
+            last_czxid: 0,
+            last_exclusive_czxid: 0,
+            awaited: None,
+            waiters,
+        }
+    }
+
+    fn wake_first_parked(&mut self) {
+        self.waiters
+            .first_parked()
+            .and_then(|first| self.calls.get_mut(&first))
+            .into_iter()
+            .for_each(Call::wake);
+    }
+
     fn is_first(&self, number: u64) -> bool {
         self.calls.keys().next() == Some(&number)
     }
@@ -138,6 +161,9 @@ impl Line {
 
     fn remove(&mut self, number: u64) {
         self.calls.remove(&number);
+        if self.waiters.remove(number) {
+            self.wake_first_parked();
+        }
         let was_first_exclusive = self.exclusive.first() == Some(&number);
         if self.exclusive.remove(&number) && was_first_exclusive {
             // Wake the readers that waited only for this call.
@@ -162,13 +188,22 @@ pub(super) struct Ticket {
 
 impl Ticket {
     pub(super) fn new(context: &Context, directory: &ZnodePath) -> Ticket {
-        let line = context.shared::<Lines>().0.get(directory.clone(), |_| Mutex::default());
+        let line = context.shared::<Lines>().0.get(directory.clone(), |directory| {
+            Mutex::new(Box::new(Line::new(Waiters::new(context, directory))))
+        });
         let number = {
             let mut line = line.lock();
             line.tickets += 1;
             line.tickets
         };
         Ticket { line, number }
+    }
+
+    /// Notes that the call, which was [admitted](Place::admit), has the lock or has given up.
+    pub(super) fn end_admitted(&self) {
+        let mut line = self.line.lock();
+        line.waiters.end_admitted();
+        line.wake_first_parked();
     }
 
     /// Enters the line (step 1). Later calls that are still in it are recalled, because their nodes would be ahead of this call's.
@@ -185,9 +220,28 @@ impl Ticket {
 pub(super) struct Place(Ticket);
 
 impl Place {
+    /// Admits the call to the queue of a lock that `holders` callers can have at the same time (`waiter_budget.rs`). If it is parked
+    /// instead, the error is the number of this client's calls that certainly wait ahead of it.
+    pub(super) fn admit(&self, holders: usize) -> Result<(), usize> {
+        let mut line = self.0.line.lock();
+        if line.waiters.admit(self.0.number, holders) {
+            line.wake_first_parked();
+            return Ok(());
+        }
+        // Calls that have no node yet may find the lock free.
+        let have_nodes = line.calls.keys().next().copied() == line.waiters.first_parked();
+        Err((line.waiters.len() - 1).saturating_sub(if have_nodes { 0 } else { holders }))
+    }
+
+    /// Waits until a parked call is admitted.
+    pub(super) async fn admission(&self, holders: usize) {
+        self.until(|line, number| line.waiters.admit(number, holders)).await;
+        self.0.line.lock().wake_first_parked();
+    }
+
     /// Waits until the call may send its create (steps 2 and 6).
     pub(super) async fn turn(&self) {
-        self.until(Line::has_turn).await;
+        self.until(|line, number| line.has_turn(number)).await;
     }
 
     /// Passes the turn on. The caller must then send its create without yielding. Returns `false` if the turn has gone back to an
@@ -246,11 +300,11 @@ impl Place {
         }
     }
 
-    async fn until(&self, is_ready: impl Fn(&Line, u64) -> bool) {
+    async fn until(&self, is_ready: impl Fn(&mut Line, u64) -> bool) {
         let Ticket { line, number } = &self.0;
         poll_fn(|cx| {
             let mut line = line.lock();
-            if is_ready(&line, *number) {
+            if is_ready(&mut line, *number) {
                 return Poll::Ready(());
             }
             line.calls.entry(*number).and_modify(|call| call.waker = Some(cx.waker().clone()));

@@ -123,7 +123,7 @@ impl LockAttempt {
         // (`session/orphans/late_creates.rs`).
         let uuid = self.context.uuids().next();
         let name_prefix = match &self.gate {
-            Some(gate) => gate_prefix(uuid, gate.permits),
+            Some(gate) => gate_prefix(uuid, gate.permits, gate.total),
             None => prefix(uuid, self.scheme.unwrap_or_default(), self.kind),
         };
         // Delete this client's lost nodes first, so that the attempt does not queue behind them.

@@ -12,7 +12,7 @@ use crate::session::{Created, Session};
 pub(crate) struct Gate {
     /// The number of permits that the node's name states.
     pub(crate) permits: usize,
-    /// The number of permits that the caller gives the semaphore.
+    /// The number of permits that the caller gives the semaphore, which the name states too.
     pub(crate) total: usize,
     pub(crate) on_sent: OnSent,
 }
@@ -24,7 +24,7 @@ impl LockAttempt {
     /// Creates the attempt's node, and returns it with its session.
     pub(crate) async fn join(&mut self) -> Result<(Arc<Session>, Created)> {
         loop {
-            let place = self.enter_line();
+            let place = self.enter_line().await?;
             let session = self.context.session(Retry::UntilDone).await?;
             match self.enqueue(&session, place).await {
                 Ok((node, _)) => return Ok((session, node)),
@@ -37,5 +37,6 @@ impl LockAttempt {
     /// Forgets the attempt's node, because the transaction that created its permits has deleted it.
     pub(crate) fn forget_node(&mut self) {
         self.own_node = None;
+        self.end_wait();
     }
 }

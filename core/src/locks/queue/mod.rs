@@ -5,7 +5,8 @@
 //!    identifies the attempt even if the replies are lost. If this client has lost the lock before and the lost node is ready to
 //!    be deleted, send that delete first (`session/orphans/lost_nodes.rs`). If another attempt of this client is already waiting,
 //!    skip the listing for now, because this attempt must wait too. A call that needs its position skips it only in a long
-//!    queue. The nodes of one client get the order of its calls (`call_order.rs`).
+//!    queue. The nodes of one client get the order of its calls (`call_order.rs`). If it has very many waiters, the attempt
+//!    first waits in the process (`waiter_budget.rs`).
 //! 2. If the directory is missing, group commit creates it in one transaction with the node, which is then first without a list. If
 //!    that fails with `NoNode`, create the directory and its parents, then repeat step 1.
 //! 3. If the connection is lost, send a quorum sync over the new one (`Link::quorum_sync`), then look for the uuid. If it is found, go on
@@ -48,6 +49,7 @@ pub(crate) mod position;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
 mod queued;
+mod waiter_budget;
 mod watches;
 
 use std::sync::Arc;
@@ -74,6 +76,9 @@ use own_node::OwnNode;
 use queued::Queued;
 use watches::{Ahead, Watches};
 
+/// The reason for a timeout of a call that has not reached the servers because of others.
+pub(crate) const BEHIND_OWN_CALL: &str = "queued behind an earlier call of this client";
+
 /// One attempt to acquire a lock. Dropping it leaves the queue, in the background.
 pub(crate) struct LockAttempt {
     context: Arc<Context>,
@@ -90,6 +95,7 @@ pub(crate) struct LockAttempt {
     /// Set if the directory is the gate of a semaphore.
     pub(crate) gate: Option<Box<Gate>>,
     ticket: Option<Ticket>,
+    admission: Admission,
     retry: Retry,
     own_node: Option<OwnNode>,
     on_standing: Option<OnStanding>,
@@ -100,6 +106,14 @@ pub(crate) struct LockAttempt {
     blocker: Arc<Blocker>,
     /// The task that frees the guards which a close of this process has kept at this lock.
     taking_back: Option<OwnedTask>,
+}
+
+/// Whether an attempt counts among its client's waiters (`waiter_budget.rs`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Admission {
+    None,
+    Parked,
+    Admitted,
 }
 
 /// The reason for leaving one session's queue without the lock.
@@ -203,6 +217,7 @@ impl LockAttempt {
             created_directories: 0,
             gate: None,
             ticket: None,
+            admission: Admission::None,
             own_node: None,
             on_standing: None,
             options: None,
@@ -265,10 +280,38 @@ impl LockAttempt {
 
     /// Enters the line of this client's calls. The attempt keeps its first ticket, so that it has the same place after a lost session.
     /// A try stays out of the line: behind a misplaced node it would fail, although the lock may be free.
-    fn enter_line(&mut self) -> Option<Place> {
-        let is_ordered = !self.retry.is_never();
+    async fn enter_line(&mut self) -> Result<Option<Place>> {
+        if self.retry.is_never() {
+            return Ok(None);
+        }
         let ticket = || Ticket::new(&self.context, &self.directory);
-        is_ordered.then(|| self.ticket.get_or_insert_with(ticket).enter(self.kind))
+        let place = self.ticket.get_or_insert_with(ticket).enter(self.kind);
+        let holders = match &self.gate {
+            Some(gate) => gate.total,
+            None if self.kind == Kind::Read => usize::MAX,
+            None => 1,
+        };
+        if self.admission != Admission::Admitted
+            && let Err(waiters) = place.admit(holders)
+        {
+            self.admission = Admission::Parked;
+            self.on_standing.iter().try_for_each(|on_standing| on_standing.call(Standing { waiters }))?;
+            place.admission(holders).await;
+        }
+        self.admission = Admission::Admitted;
+        Ok(Some(place))
+    }
+
+    /// Stops counting the attempt among its client's waiters.
+    fn end_wait(&mut self) {
+        if std::mem::replace(&mut self.admission, Admission::None) == Admission::Admitted {
+            self.ticket.iter().for_each(Ticket::end_admitted);
+        }
+    }
+
+    /// Returns whether the attempt waits in the process, or did so when it was interrupted.
+    pub(crate) fn is_parked(&self) -> bool {
+        self.admission == Admission::Parked
     }
 
     /// Queues and waits for the lock within one session (steps 1 to 6).
@@ -337,10 +380,13 @@ impl LockAttempt {
 impl Attempt for LockAttempt {
     async fn acquire(&mut self) -> Result<Option<Guard>> {
         loop {
-            let place = self.enter_line();
+            let place = self.enter_line().await?;
             let session = self.context.session(Retry::UntilDone).await?;
             match self.contend(&session, place).await {
-                Ok(guard) => return Ok(guard),
+                Ok(guard) => {
+                    self.end_wait();
+                    return Ok(guard);
+                }
                 Err(Interruption::Requeue) => self.leave_in_background(),
                 Err(Interruption::Fatal(error)) => return Err(error),
             }
@@ -360,7 +406,10 @@ impl Attempt for LockAttempt {
     }
 
     fn wait_reason(&self) -> WaitReason {
-        self.blocker.reason(&self.context)
+        match self.is_parked() && is_connected(&self.context) {
+            true => WaitReason::contended(BEHIND_OWN_CALL),
+            false => self.blocker.reason(&self.context),
+        }
     }
 
     fn first_position(&self) -> usize {
@@ -370,6 +419,7 @@ impl Attempt for LockAttempt {
 
 impl Drop for LockAttempt {
     fn drop(&mut self) {
+        self.end_wait();
         self.leave_in_background();
     }
 }

@@ -152,10 +152,10 @@ pub(crate) fn prefix(uuid: Uuid, scheme: Scheme, kind: Kind) -> String {
 }
 
 /// Returns the name of a node at a semaphore's gate, up to its number. It is that of a mutex, with the number of `permits` that its
-/// caller wants behind the uuid. Curator sorts by what follows `lock-`.
-pub(crate) fn gate_prefix(uuid: Uuid, permits: usize) -> String {
+/// caller wants, and the caller's `total`, behind the uuid. Curator sorts by what follows `lock-`.
+pub(crate) fn gate_prefix(uuid: Uuid, permits: usize, total: usize) -> String {
     let mut name = prefix(uuid, Scheme::Curator, Kind::Mutex);
-    name.insert_str(name.len() - "lock-".len(), &format!("{permits}-"));
+    name.insert_str(name.len() - "lock-".len(), &format!("{permits}of{total}-"));
     name
 }
 
@@ -324,14 +324,23 @@ impl<'a> ContenderName<'a> {
         }
     }
 
-    /// Returns how many permits a contender at a semaphore's gate takes at most, or `None` if its name does not tell.
-    pub(crate) fn permits(&self) -> Option<usize> {
-        let (permits, _) = self.uuid().get(Hyphenated::LENGTH..)?.split_once("-lock-")?;
+    /// Returns how many permits a caller with this `total` must leave for a contender at a semaphore's gate in order to pass it.
+    /// Returns `None` if it may not pass, because the name states another total or none. A smaller total would otherwise starve.
+    pub(crate) fn permits(&self, total: usize) -> Option<usize> {
         match self.library() {
-            Library::Curator if permits.is_empty() => Some(1),
-            Library::Zkcoord => permits.strip_prefix('-')?.parse().ok(),
-            _ => None,
+            Library::Curator if self.statement()?.is_empty() => Some(1),
+            _ => self.permits_of_total().filter(|it| it.1 == total).map(|it| it.0),
         }
+    }
+
+    /// Returns the permits that a contender at a semaphore's gate wants, and its total, if its name states both.
+    pub(crate) fn permits_of_total(&self) -> Option<(usize, usize)> {
+        let (permits, total) = self.statement()?.strip_prefix('-')?.split_once("of")?;
+        Some((permits.parse().ok()?, total.parse().ok()?))
+    }
+
+    fn statement(&self) -> Option<&'a str> {
+        Some(self.uuid().get(Hyphenated::LENGTH..)?.split_once("-lock-")?.0)
     }
 
     /// Returns whether this contender blocks a later contender of the given kind.
@@ -417,8 +426,10 @@ mod tests {
     #[test]
     fn a_name_at_a_gate_tells_its_permits() {
         let cases = [
-            (gate_prefix(uuid(), 1), Some(1)),
-            (gate_prefix(uuid(), 500), Some(500)),
+            (gate_prefix(uuid(), 1, 600), Some(1)),
+            (gate_prefix(uuid(), 1, 5), None),
+            ("_c_6b2ff3c8-0a5b-8f4c-9d39-000000000003-1-lock-".into(), None),
+            (gate_prefix(uuid(), 500, 600), Some(500)),
             (prefix(uuid(), Scheme::Curator, Kind::Mutex), None),
             ("_c_6b2ff3c8-0a5b-8f4c-9d39-000000000003-lock-".into(), None),
             ("_c_6b2ff3c8-0a5b-4f4c-9d39-0b1f0d1e2a3b-lock-".into(), Some(1)),
@@ -427,7 +438,7 @@ mod tests {
         ];
         for (prefix, permits) in cases {
             assert_eq!(
-                ContenderName::parse(&format!("{prefix}0000000007")).unwrap().permits(),
+                ContenderName::parse(&format!("{prefix}0000000007")).unwrap().permits(600),
                 permits,
                 "{prefix}"
             );

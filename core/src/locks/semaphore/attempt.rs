@@ -2,22 +2,22 @@
 //! is held, and callers queue at the *gate*, `<path>/locks`. Curator holds the gate like a mutex while it counts. Here a caller
 //! may *pass* those ahead of it, if it leaves enough permits for them.
 //!
-//! 1. Create a node at the gate, whose name states the permits wanted (`queue/`). A crowd of tries may wait for that
+//! 1. Create a node at the gate, whose name states the permits wanted and the total (`queue/`). A crowd of tries may wait for that
 //!    (`tries.rs`). The client's [dispatcher](super::dispatcher) then runs the next steps, for all its calls together.
-//! 2. List the gate, read the total number of permits, and list the leases, in that order. This is a *count*. It shares the
+//! 2. List the gate, and then the leases. This is a *count*. It shares the
 //!    round trip of step 1.
 //! 3. Add up the leases, the own permits, and those that are wanted ahead. A node of Curator wants one. No caller passes any other
-//!    node whose name states no permits, such as one of zkcoord 0.2.
-//! 4. If the sum is within the total, one transaction deletes the node at the gate, checks the total's version, and creates the
-//!    nodes `<path>/leases/_c_<uuid>-lease-`. It also stores the total if there is none.
+//!    node unless its name states the caller's own total. Those of zkcoord 0.3 and earlier state none.
+//! 4. If the sum is within the total, one transaction deletes the node at the gate, and creates the nodes
+//!    `<path>/leases/_c_<uuid>-lease-`.
 //! 5. Otherwise wait for a change, and go on at step 2. No permit is held meanwhile. A try gives up instead, once it is certain
 //!    that it would have to wait for a release.
 //! 6. If the response to step 4 is lost, send a quorum sync, and look for the uuid. If the session or the node at the gate is gone,
 //!    go on at step 1.
 //!
-//! The total is never exceeded, because the holder that queued last has counted all the others: each was still at the gate, or had
+//! No caller exceeds its own total, because it has counted all that queued before it: each was still at the gate, or had
 //! its leases already. A lagging server does no harm, because the count follows the caller's own create, and a client's reads never
-//! go backwards. A large request is never delayed, because whoever passes it leaves room for it.
+//! go backwards. A large request is never delayed, because whoever passes it has the same total, and leaves room for it.
 
 use std::sync::Arc;
 
@@ -32,7 +32,7 @@ use crate::error::{Error, Result};
 use crate::locks::acquire::{Attempt, Explanation};
 use crate::locks::guard::Guard;
 use crate::locks::queue::node_name::{Kind, Scheme};
-use crate::locks::queue::{Gate, LockAttempt, is_connected};
+use crate::locks::queue::{BEHIND_OWN_CALL, Gate, LockAttempt, is_connected};
 use crate::locks::wait_reason::WaitReason;
 use crate::path::ZnodePath;
 use crate::session::{Created, Search, Session};
@@ -72,6 +72,11 @@ impl PermitAttempt {
             Some(Scheme::Curator),
             Kind::Mutex,
         );
+        if let Some(options) = request.options.clone() {
+            // The gate reports a standing only if the call is parked. The dispatcher reports all others.
+            let subject = callers.layout.subject(request.wanted);
+            gate = gate.on_standing(None, move |standing| options.queue(standing.waiters, &subject));
+        }
         gate.identity = request.identity.clone();
         gate.search = Search::new(GATE_LEVELS);
         let (notified, needs_position) = (callers.clone(), request.is_try || request.options.is_some());
@@ -169,8 +174,8 @@ impl Attempt for PermitAttempt {
         match self.request.standing() {
             _ if !is_connected(&self.context) => WaitReason::NOT_CONNECTED,
             Some(standing) => WaitReason::contended(standing.describe(self.callers.layout.total)),
-            None if self.is_behind_own_calls() => {
-                WaitReason::contended("queued behind an earlier call of this client")
+            None if self.is_behind_own_calls() || self.gate.is_parked() => {
+                WaitReason::contended(BEHIND_OWN_CALL)
             }
             None => WaitReason::NO_ANSWER,
         }

@@ -1,7 +1,7 @@
 //! Reads the state of a semaphore from the servers: the permits that are held, and how many there are.
 //!
-//! The number of permits is the data of the semaphore's directory, in the bytes of Curator's `SharedCount`. The first grant
-//! writes it, in the same transaction. Curator's semaphore does not look at it, but a `SharedCount` at the path does.
+//! Each caller brings its own number of permits. Curator's `SharedCount` and zkcoord 0.3 store one as the data of the semaphore's
+//! directory, which is only compared, for a warning.
 
 use std::sync::Arc;
 
@@ -48,30 +48,22 @@ impl Layout {
 /// The number of permits that is stored in a semaphore's directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StoredTotal {
-    /// The directory has no data yet. `version` is its data version, for the conditional write that stores the total.
-    Nothing {
-        version: i32,
-    },
-    Permits {
-        permits: i32,
-        version: i32,
-    },
+    Permits(i32),
     /// A decimal number as text, which kazoo's semaphore stores. That one has other nodes, so neither counts the other's permits.
     Kazoo,
-    /// There is no directory, or it has other data, or this client may not read it.
+    /// There is no directory, or it has no data or other data, or this client may not read it.
     Unusable,
 }
 
 impl StoredTotal {
-    fn of(data: &[u8], version: i32) -> StoredTotal {
+    fn of(data: &[u8]) -> StoredTotal {
         match <[u8; 4]>::try_from(data) {
             _ if !data.is_empty() && data.iter().all(u8::is_ascii_digit) => StoredTotal::Kazoo,
             // Reject four bytes of text, which would read as more than half a billion permits.
             Ok(bytes) if bytes[0] >= b' ' && bytes.trim_ascii().iter().all(u8::is_ascii_graphic) => {
                 StoredTotal::Unusable
             }
-            Ok(bytes) => StoredTotal::Permits { permits: i32::from_be_bytes(bytes), version },
-            Err(_) if data.is_empty() => StoredTotal::Nothing { version },
+            Ok(bytes) => StoredTotal::Permits(i32::from_be_bytes(bytes)),
             Err(_) => StoredTotal::Unusable,
         }
     }
@@ -79,51 +71,39 @@ impl StoredTotal {
     /// Reads the total number of permits that is stored at `path`.
     pub(super) async fn read(link: &Link, path: &ZnodePath) -> Result<StoredTotal, Fault> {
         match link.get(path.as_str()).await {
-            Ok(entry) => Ok(StoredTotal::of(&entry.data, entry.version)),
+            Ok(entry) => Ok(StoredTotal::of(&entry.data)),
             Err(Fault::Refused(Refusal::NoNode | Refusal::NotAuthorized)) => Ok(StoredTotal::Unusable),
             Err(fault) => Err(fault),
         }
     }
 
-    /// Returns the data version of the directory, unless its data has nothing to do with the semaphore.
-    pub(super) fn version(self) -> Option<i32> {
-        match self {
-            StoredTotal::Nothing { version } | StoredTotal::Permits { version, .. } => Some(version),
-            StoredTotal::Kazoo | StoredTotal::Unusable => None,
-        }
-    }
-
-    /// Checks that the stored total, if there is one, equals this client's `total`.
+    /// Checks that the directory is not kazoo's.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if the totals differ.
-    pub(super) fn check(self, path: &ZnodePath, total: usize) -> Result<()> {
+    /// `INVALID_ARGUMENT` if it is.
+    pub(super) fn check(self, path: &ZnodePath) -> Result<()> {
         if self == StoredTotal::Kazoo {
             let why = "holds a decimal number, as kazoo's Semaphore stores it, and the two would not count each other's permits; \
                        choose another path";
             return Err(Error::invalid_argument("path", path.as_str(), why));
         }
-        match self.describe_mismatch(path, total) {
-            Some(difference) => Err(Error::invalid_argument("permits", total, difference)),
-            None => Ok(()),
-        }
+        Ok(())
     }
 
-    fn describe_mismatch(self, path: &ZnodePath, total: usize) -> Option<String> {
-        let StoredTotal::Permits { permits: stored, .. } = self else { return None };
-        let path = path.as_str();
-        (usize::try_from(stored) != Ok(total)).then(|| {
-            format!(
-                "the semaphore {path} has {stored} permits, the number that its first holder stored there. All clients must \
-                 give the same number; to change it, set the counter {path} of the format i32 to the new one"
-            )
-        })
+    /// Returns the stored number, unless it is `total`.
+    pub(super) fn other_than(self, total: usize) -> Option<usize> {
+        let StoredTotal::Permits(stored) = self else { return None };
+        Some(usize::try_from(stored).unwrap_or(0)).filter(|stored| *stored != total)
     }
 }
 
-/// Encodes the total number of permits as Curator's `SharedCount` does.
-pub(super) fn encode_total(total: usize) -> [u8; 4] {
-    i32::try_from(total).unwrap_or(i32::MAX).to_be_bytes()
+/// Describes that another client, or the directory's data, gives the semaphore another number of permits.
+pub(super) fn describe_mismatch(path: &ZnodePath, total: usize, other: usize) -> String {
+    format!(
+        "This client gives the semaphore {} {total} permits, but another client or the stored number says {other}. Each caller \
+         keeps to its own number",
+        path.as_str()
+    )
 }
 
 /// Returns the number of permits among the children of the directory of leases.
@@ -178,9 +158,9 @@ pub(super) async fn inspect(
     let mut queue = Queue { contenders, warnings: gate.warnings };
     if let Some(link) = context.connected_now().ok().and_then(|session| session.linked_now())
         && let Ok(stored) = StoredTotal::read(&link, path).await
-        && let Some(difference) = stored.describe_mismatch(path, total)
+        && let Some(other) = stored.other_than(total)
     {
-        queue.warnings.push(format!("This client gives {total} permits, but {difference}"));
+        queue.warnings.push(describe_mismatch(path, total, other));
     }
     Ok(queue)
 }

@@ -36,10 +36,8 @@ use request::Request;
 /// caller that asks for many is never delayed by later callers that ask for few. On the same path it works with Curator's
 /// `InterProcessSemaphoreV2`.
 ///
-/// All clients of the path must give the same number of permits. The first grant stores it in the directory, as Curator's
-/// `SharedCount` would, and a client with another number gets `INVALID_ARGUMENT`. To change the number, set the
-/// [counter](crate::Client::counter) at the path, of the format [`I32`](crate::CounterFormat::I32), and give the new number
-/// everywhere. The number is neither stored nor compared if the directory has other data.
+/// No caller takes permits beyond the number that its own handle gives, so a deploy can change that number. Callers with different
+/// numbers are served strictly in order, and log a warning.
 ///
 /// The guard's token is unique, and grows in the order in which the callers have queued. Callers that hold permits at the same time
 /// may be granted in another order.
@@ -121,8 +119,8 @@ impl Semaphore {
     /// they are free.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` if `permits` is 0, above 500, or more than the semaphore has, or if other clients gave the semaphore
-    /// another number of permits; otherwise as for [`Mutex::acquire`](crate::Mutex::acquire). The message of a `TIMEOUT` names
+    /// `INVALID_ARGUMENT` if `permits` is 0, above 500, or more than the semaphore has; otherwise as for
+    /// [`Mutex::acquire`](crate::Mutex::acquire). The message of a `TIMEOUT` names
     /// holders of permits.
     ///
     /// # Cancel safety

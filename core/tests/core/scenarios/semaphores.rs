@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
-use zkcoord::{Client, CounterFormat, ErrorCode, Guard, Op};
+use zkcoord::{Client, Guard, Op};
 use zkcoord_testkit::{ZooKeeper, eventually, shared};
 
 /// Takes the guards of the operations that are done out of `waiting`.
@@ -99,11 +99,10 @@ fn a_raised_number_of_permits_is_used_by_handles_that_name_it() {
     let sandbox = Sandbox::new();
     let client = sandbox.client();
     let held = client.semaphore("/sem", 1).acquire(1).wait().unwrap();
-    client.counter("/sem").format(CounterFormat::I32).set(2).wait().unwrap();
     let more = client.semaphore("/sem", 2).acquire(1).timeout(TIMEOUT).wait().unwrap();
     assert!(held.is_held() && more.is_held());
-    let error = client.semaphore("/sem", 1).acquire(1).timeout(TIMEOUT).wait().unwrap_err();
-    assert_eq!(error.code(), ErrorCode::InvalidArgument);
+    more.release().wait().unwrap();
+    assert!(client.semaphore("/sem", 1).try_acquire(1).wait().unwrap().is_none());
 }
 
 #[test]

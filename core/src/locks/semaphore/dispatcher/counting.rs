@@ -8,15 +8,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::{OptionFuture, join3};
+use parking_lot::Mutex;
 
 use super::{Dispatcher, Key};
+use crate::context::{Context, PerClient};
 use crate::error::Error;
 use crate::locks::queue::node_name::ContenderName;
 use crate::locks::queue::{check_sequence, without_lookalikes};
-use crate::locks::semaphore::count::{MAX_PERMITS_PER_ACQUIRE, StoredTotal, count_held};
+use crate::locks::semaphore::count::{MAX_PERMITS_PER_ACQUIRE, StoredTotal, count_held, describe_mismatch};
 use crate::locks::semaphore::request::Verdict;
 use crate::path::ZnodePath;
 use crate::session::{BatchedLink, Fault, Link, Refusal, Watch};
+use crate::util::hash::FastSet;
 
 /// A queue with more nodes than this is listed as rarely as possible.
 pub(super) const LONG_QUEUE: usize = 100;
@@ -40,7 +43,6 @@ pub(super) enum Reads {
 pub(super) struct Count {
     /// The nodes at the gate that are not the dispatcher's, with the permits that they want, if their names tell.
     pub(super) others: BTreeMap<Key, Option<usize>>,
-    pub(super) stored: StoredTotal,
     /// The number of permits that are held.
     pub(super) held: usize,
     /// The path of the lease, if the semaphore has one permit and that is held.
@@ -54,13 +56,22 @@ pub(super) struct Count {
 impl Count {
     /// Returns the count for a node that was created together with the semaphore's directory.
     pub(super) fn of_new_semaphore(key: Key) -> Count {
-        let (others, stored) = ([(key, None)].into(), StoredTotal::Nothing { version: 0 });
-        Count { others, stored, held: 0, sole_lease: None, has_directory: false, later: None }
+        Count { others: [(key, None)].into(), held: 0, sole_lease: None, has_directory: false, later: None }
     }
 
     /// Notes that a node is the dispatcher's. Returns whether the listing has it.
     pub(super) fn adopt(&mut self, key: &Key) -> bool {
         self.others.remove(key).is_some()
+    }
+}
+
+/// The own and the other numbers of permits of which the client has warned. They are not kept by path, because a program may have a
+/// semaphore for each user.
+struct Mismatches(Mutex<FastSet<(usize, usize)>>);
+
+impl PerClient for Mismatches {
+    fn for_client(_: &Context) -> Mismatches {
+        Mismatches(Mutex::default())
     }
 }
 
@@ -108,13 +119,12 @@ impl Dispatcher {
     async fn read(&mut self, link: &Link) -> Result<Count, Failure> {
         let (reads, departed) =
             (std::mem::replace(&mut self.due, Reads::Nothing), self.watches.take_departed());
-        let Some(mut count) = self.count.take() else { return self.list(link, None, reads).await };
+        let Some(mut count) = self.count.take() else { return self.list(link, reads).await };
         for key in &departed {
             count.others.remove(key);
         }
         let Some(probed) = self.nodes_to_probe(&count).filter(|_| reads == Reads::Leases) else {
-            let known = self.watches.has_total().then_some(count.stored);
-            return self.list(link, known, reads).await;
+            return self.list(link, reads).await;
         };
         let paths: Vec<_> = probed.iter().map(|key| self.layout.gate.child(&key.name)).collect();
         let missing = link.missing(&paths.iter().map(String::as_str).collect::<Vec<_>>()).await?;
@@ -122,7 +132,7 @@ impl Dispatcher {
             count.others.remove(key);
         }
         let leases = list_leases(link, &self.layout.leases, self.is_blocked).await?;
-        Ok(self.counted(count.others, count.stored, leases, None))
+        Ok(self.counted(count.others, leases, None))
     }
 
     /// Returns the nodes of others that may keep a call from its permits, or `None` if it is better to list the gate.
@@ -140,16 +150,11 @@ impl Dispatcher {
             .then_some(probed)
     }
 
-    /// Lists the gate, reads the total unless it is `known`, and lists the leases.
-    async fn list(
-        &mut self,
-        link: &Link,
-        known: Option<StoredTotal>,
-        reads: Reads,
-    ) -> Result<Count, Failure> {
+    /// Lists the gate, reads the stored total unless the dispatcher has, and lists the leases.
+    async fn list(&mut self, link: &Link, reads: Reads) -> Result<Count, Failure> {
         let (path, gate) = (&self.layout.path, self.layout.gate.as_str());
         let total = || async {
-            match known {
+            match self.stored {
                 Some(stored) => Ok(stored),
                 None => StoredTotal::read(link, path).await,
             }
@@ -164,17 +169,27 @@ impl Dispatcher {
         // A lookalike never has leases, so it may be read after them.
         let names = without_lookalikes(link, gate, names?).await?;
         let (stored, leases, mut later) = (stored?, leases?, later.transpose()?);
-        stored.check(path, self.layout.total)?;
+        stored.check(path)?;
+        self.stored = Some(stored);
+        let (total, mut other_total) = (self.layout.total, stored.other_than(self.layout.total));
         let mut others = BTreeMap::new();
         for contender in names.iter().filter_map(|name| ContenderName::parse(name)) {
             check_sequence(&self.layout.gate, &contender)?;
             others.insert(
                 Key { sequence: contender.sequence, name: contender.name.into() },
-                contender.permits(),
+                contender.permits(total),
             );
+            other_total =
+                other_total.or(contender.permits_of_total().map(|it| it.1).filter(|it| *it != total));
+        }
+        if let Some(other) = other_total
+            && let Some(context) = self.context.upgrade()
+            && context.shared::<Mismatches>().0.lock().insert((total, other))
+        {
+            tracing::warn!("{}", describe_mismatch(path, total, other));
         }
         later.iter_mut().for_each(|later| later.sort_unstable());
-        let mut count = self.counted(others, stored, leases, later);
+        let mut count = self.counted(others, leases, later);
         // All these waiters had their nodes before the listing was sent. So another program has deleted those that it lacks.
         let deleted: Vec<_> = self.waiters.keys().filter(|key| !count.adopt(key)).cloned().collect();
         deleted.iter().for_each(|key| self.end(key, Verdict::Requeue));
@@ -185,7 +200,6 @@ impl Dispatcher {
     fn counted(
         &mut self,
         others: BTreeMap<Key, Option<usize>>,
-        stored: StoredTotal,
         leases: Leases,
         later: Option<Vec<String>>,
     ) -> Count {
@@ -195,7 +209,7 @@ impl Dispatcher {
         let sole_lease = is_sole.then(|| self.layout.leases.child(&names[0]));
         self.watches.set_leases(watch);
         self.tries.note_free(self.layout.total.saturating_sub(held));
-        Count { others, stored, held, sole_lease, has_directory, later }
+        Count { others, held, sole_lease, has_directory, later }
     }
 }
 

@@ -22,7 +22,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 use tokio::task::unconstrained;
 
-use super::count::Layout;
+use super::count::{Layout, StoredTotal};
 use super::request::{Predecessor, Request, Standing, Verdict};
 use super::tries::Tries;
 use crate::context::Context;
@@ -62,6 +62,11 @@ struct Key {
 }
 
 impl Key {
+    /// Returns the total that the node's name states.
+    fn total(&self) -> Option<usize> {
+        Some(ContenderName::parse(&self.name)?.permits_of_total()?.1)
+    }
+
     fn of(node: &str) -> Key {
         let name = name_of(node);
         Key { sequence: ContenderName::parse(name).map_or(i32::MAX, |it| it.sequence), name: name.into() }
@@ -94,8 +99,8 @@ pub(super) struct Dispatcher {
     /// `true` if a call had to wait at the last count.
     is_blocked: bool,
     watches: Watches,
-    /// `false` if the server refused to store the number of permits.
-    may_store_total: bool,
+    /// The data of the semaphore's directory, once it has been read.
+    stored: Option<StoredTotal>,
     /// `true` after a refused transaction, to find out which of its calls the refusal is about.
     serves_one: bool,
 }
@@ -122,7 +127,7 @@ impl Dispatcher {
             due: Reads::Nothing,
             is_blocked: false,
             watches: Watches::default(),
-            may_store_total: true,
+            stored: None,
             serves_one: false,
         };
         context.spawn(dispatcher.run());

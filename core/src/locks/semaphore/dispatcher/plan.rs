@@ -93,7 +93,8 @@ impl Dispatcher {
             while let Some((other, wanted)) = others.next_if(|(other, _)| *other < key) {
                 let has_left =
                     |later: &Vec<String>| later.binary_search_by(|it| it.as_str().cmp(&other.name)).is_err();
-                ahead.is_first_waiting |= ahead.contenders == 0 && self.watches.is_marked(other);
+                ahead.is_first_waiting |= ahead.contenders == 0
+                    && (self.watches.is_marked(other) || other.total().is_some_and(|total| held >= total));
                 ahead.add(
                     Predecessor::Other(other.name.clone()),
                     *wanted,

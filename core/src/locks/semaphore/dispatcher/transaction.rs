@@ -6,7 +6,6 @@ use super::counting::Count;
 use super::{Dispatcher, Key};
 use crate::locks::guard::Guard;
 use crate::locks::held::HeldNode;
-use crate::locks::semaphore::count::{StoredTotal, encode_total};
 use crate::locks::semaphore::request::Verdict;
 use crate::session::{BatchedLink, Fault, MultiFault, NodeMode, Refusal, Write, Written};
 
@@ -14,8 +13,6 @@ use crate::session::{BatchedLink, Fault, MultiFault, NodeMode, Refusal, Write, W
 enum Setback {
     /// The count was out of date.
     Recount,
-    /// The client may not write the semaphore's directory.
-    TotalRefused(Refusal),
     Fault(Fault),
 }
 
@@ -39,21 +36,12 @@ impl Dispatcher {
         self.set_being_served(&served, nodes.is_ok());
         match nodes {
             Ok(nodes) => {
-                if let Some(version) = self.version_to_store(&count) {
-                    let permits = self.layout.total as i32;
-                    count.stored = StoredTotal::Permits { permits, version: version.wrapping_add(1) };
-                }
                 (count.held, count.has_directory) = (count.held + nodes.len(), true);
                 count.sole_lease = nodes.first().filter(|_| self.layout.total == 1).cloned();
                 self.count = Some(count);
                 self.grant(&served, nodes);
             }
             Err(Setback::Recount | Setback::Fault(Fault::Gone)) => {}
-            Err(Setback::TotalRefused(refusal)) => {
-                let path = self.layout.path.as_str();
-                tracing::warn!(path, ?refusal, "cannot store a semaphore's number of permits");
-                self.may_store_total = false;
-            }
             Err(Setback::Fault(fault)) => match &served[..] {
                 [only] => {
                     let action = format!("creating permits in {}", self.layout.leases.as_str());
@@ -68,12 +56,6 @@ impl Dispatcher {
         served.iter().for_each(|key| self.waiters[key].call.request.set_being_served(is_being_served));
     }
 
-    /// Returns the version of the semaphore's directory, if the transaction is to store the total in it.
-    fn version_to_store(&self, count: &Count) -> Option<i32> {
-        let StoredTotal::Nothing { version } = count.stored else { return None };
-        self.may_store_total.then_some(version)
-    }
-
     /// Sends the transaction (step 4). Returns the nodes of the permits.
     async fn commit(
         &mut self,
@@ -82,8 +64,8 @@ impl Dispatcher {
         served: &[Key],
         name_prefix: &str,
     ) -> Result<Vec<String>, Setback> {
-        let (path, leases) = (self.layout.path.as_str(), &self.layout.leases);
-        let (prefix, total) = (leases.child(name_prefix), encode_total(self.layout.total));
+        let leases = &self.layout.leases;
+        let prefix = leases.child(name_prefix);
         let mut writes = Vec::new();
         for call in served.iter().map(|key| &self.waiters[key].call) {
             writes.push(Write::Delete { path: &call.node, version: None });
@@ -96,11 +78,6 @@ impl Dispatcher {
             let (data, mode) = (request.identity.as_bytes(), NodeMode::EphemeralSequential);
             writes.resize(writes.len() + request.wanted, Write::Create { path: &prefix, data, mode });
         }
-        let (total_index, to_store) = (writes.len(), self.version_to_store(count));
-        writes.extend(match to_store {
-            Some(version) => Some(Write::Set { path, data: &total, version: Some(version) }),
-            None => count.stored.version().map(|version| Write::CheckVersion { path, version }),
-        });
         match link.multi(&writes).await {
             Ok(written) => {
                 let nodes = written.into_iter().skip(first_permit).filter_map(|written| match written {
@@ -109,15 +86,9 @@ impl Dispatcher {
                 });
                 Ok(nodes.collect())
             }
-            // A node at the gate was deleted, the directory of the leases has come or gone, or the total has changed.
-            Err(MultiFault {
-                fault: Fault::Refused(Refusal::NoNode | Refusal::NodeExists | Refusal::BadVersion),
-                ..
-            }) => Err(Setback::Recount),
-            Err(MultiFault { fault: Fault::Refused(refusal), member })
-                if member == Some(total_index) && to_store.is_some() =>
-            {
-                Err(Setback::TotalRefused(refusal))
+            // A node at the gate was deleted, or the directory of the leases has come or gone.
+            Err(MultiFault { fault: Fault::Refused(Refusal::NoNode | Refusal::NodeExists), .. }) => {
+                Err(Setback::Recount)
             }
             Err(fault) => Err(Setback::Fault(fault.fault)),
         }

@@ -30,8 +30,6 @@ const NEAR: usize = 8;
 pub(super) struct Watches {
     leases: Option<Watch>,
     sole_lease: Option<NodeWatch<String>>,
-    /// The watch on the total, with the version that it expects.
-    total: Option<NodeWatch<i32>>,
     ahead: Option<NodeWatch<Key>>,
     first: Option<NodeWatch<Key>>,
     own: Option<NodeWatch<Key>>,
@@ -66,11 +64,6 @@ struct Target {
 impl Watches {
     pub(super) fn set_leases(&mut self, watch: Option<Watch>) {
         self.leases = watch;
-    }
-
-    /// Returns whether a change of the total will be noticed.
-    pub(super) fn has_total(&self) -> bool {
-        self.total.is_some()
     }
 
     pub(super) fn is_marked(&self, key: &Key) -> bool {
@@ -111,12 +104,6 @@ impl Dispatcher {
         if obstacle.is_some() && self.undecided.is_empty() {
             return false;
         }
-        let total = |version: &i32| Target {
-            path: layout.path.as_str().into(),
-            version: Some(*version),
-            delay: WATCH_AFTER,
-        };
-        NodeWatch::set(&mut watches.total, session, link, count.stored.version().as_ref(), total);
         if let Some(lease) = &count.sole_lease {
             let target = |path: &String| Target { path: path.clone(), version: None, delay: Duration::ZERO };
             NodeWatch::set(&mut watches.sole_lease, session, link, Some(lease), target);
@@ -135,14 +122,11 @@ impl Dispatcher {
     pub(super) fn handle_watches(&mut self, cx: &mut Context<'_>) -> bool {
         let watches = &mut self.watches;
         let leases = watches.leases.take_if(|watch| watch.poll(cx).is_ready());
-        let total = NodeWatch::poll(&mut watches.total, cx);
         let [ahead, first, own] =
             [&mut watches.ahead, &mut watches.first, &mut watches.own].map(|slot| NodeWatch::poll(slot, cx));
         let sole_lease = NodeWatch::poll(&mut watches.sole_lease, cx);
-        let has_fired = leases.is_some()
-            || sole_lease.is_some()
-            || total.is_some()
-            || [&ahead, &first, &own].iter().any(|it| it.is_some());
+        let has_fired =
+            leases.is_some() || sole_lease.is_some() || [&ahead, &first, &own].iter().any(|it| it.is_some());
         let mut is_unknown =
             own.is_some_and(|(key, change)| change != Change::Written && self.waiters.contains_key(&key));
         for (key, change) in ahead.into_iter().chain(first) {
@@ -158,7 +142,7 @@ impl Dispatcher {
             }
             (change, _) => is_unknown |= matches!(change, Some((_, Change::Unknown))),
         }
-        if is_unknown || total.is_some() {
+        if is_unknown {
             self.count = None;
         }
         has_fired

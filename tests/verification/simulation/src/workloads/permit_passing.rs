@@ -1,12 +1,13 @@
 //! Callers that pass each other at a semaphore's gate, in the workload `semaphore`.
 //!
-//! At the moment at which the servers create permits, the stored total is the caller's, and is not exceeded. The stages cover what
+//! At the moment at which the servers create permits, the caller's total is not exceeded. The stages cover what
 //! random runs would excuse, because a later release hides it.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use zkcoord::{CounterFormat, ErrorCode, Guard};
+use zkcoord::{ErrorCode, Guard};
 use zkcoord_world::{self as world, sleep};
 
 use super::contention::{close, fleet};
@@ -20,13 +21,6 @@ const PERMITS: usize = 4;
 pub fn check_grant(period: Period, path: &str, total: usize, guard: &Guard) {
     // A directory that was recreated has the same numbers again, but the names have a uuid.
     let Some(zxid) = period.nodes(guard.node()).first().map(|node| node.created.zxid) else { return };
-    let stored = period.content_at(path, zxid);
-    check!(
-        GrantChecksTheTotal,
-        stored == Some((total as u32).to_be_bytes().into()),
-        "{}: {stored:?}",
-        guard.node()
-    );
     let mut leases = period.entries(&format!("{path}/leases"));
     leases.retain(|node| node.created.zxid <= zxid && node.deleted.is_none_or(|deleted| deleted.zxid > zxid));
     check!(LeasesAreWithinTheTotal, leases.len() <= total, "{} with {}", leases.len(), guard.node());
@@ -41,7 +35,7 @@ pub async fn stage(caller: &Caller) {
     let rivals = fleet(caller, 6).await;
     behind_an_unknown_node(caller, &rivals[0]).await;
     behind_a_large_waiter(caller, &rivals[0]).await;
-    while_the_total_is_lowered(caller, &rivals[0]).await;
+    beside_a_larger_total(caller, &rivals[0]).await;
     let crowd = rivals.iter().cloned().map(|rival| rival.host.spawn(time_out_in_a_crowd(rival)));
     join_all(crowd).await;
     close(&rivals).await;
@@ -80,20 +74,25 @@ async fn behind_a_large_waiter(caller: &Caller, rival: &Caller) {
     }
 }
 
-/// A caller gives the next total too early, and is passed by one that still gives the current total.
-async fn while_the_total_is_lowered(caller: &Caller, rival: &Caller) {
-    let period = Period::begin(caller);
-    let early =
-        caller.call_with("acquire", caller.client.semaphore(PATH, 1).acquire(1), Patience::Timeout(5000));
-    let passing = async {
-        sleep(2 * caller.plan.round_trip()).await;
-        let guard = rival.expect("acquire", rival.client.semaphore(PATH, PERMITS).acquire(1)).await;
-        rival.expect("resize", rival.client.counter(PATH).format(CounterFormat::I32).set(1)).await;
-        guard
+/// A deploy lowers the total, while callers with the former total keep all permits busy.
+async fn beside_a_larger_total(caller: &Caller, rival: &Caller) {
+    let (round_trip, is_done) = (caller.plan.round_trip(), &AtomicBool::new(false));
+    let busy = (0..2 * PERMITS).map(async |_| {
+        while !is_done.load(Ordering::Relaxed) {
+            let guard = rival.expect("acquire", rival.client.semaphore(PATH, PERMITS).acquire(1)).await;
+            sleep(fastrand::u64(4 * round_trip..8 * round_trip)).await;
+            rival.expect("release", guard.release()).await;
+        }
+    });
+    let lowered = async {
+        sleep(10 * round_trip).await;
+        let (period, acquire) = (Period::begin(caller), caller.client.semaphore(PATH, 1).acquire(1));
+        let outcome = caller.call_with("acquire", acquire, Patience::Timeout(100 * round_trip)).await;
+        check!(SmallerTotalIsNotStarved, matches!(outcome, Some(Ok(_))), "{outcome:?}");
+        outcome.iter().flatten().for_each(|guard| check_grant(period, PATH, 1, guard));
+        is_done.store(true, Ordering::Relaxed);
     };
-    let (early, passed) = join(early, passing).await;
-    early.iter().flatten().for_each(|guard| check_grant(period, PATH, 1, guard));
-    rival.expect("release", passed.release()).await;
+    join(join_all(busy), lowered).await;
 }
 
 /// Asks for the only permit of a semaphore, with timeouts that end at any step of the wait.
