@@ -1253,6 +1253,13 @@ ZKCOORD_API
 int64_t zkcoord_guard_due(const zkcoord_guard *guard);
 
 /**
+ * Returns the scheduled time of the job's last successful run, in milliseconds since 1970, so that this run can make up for the
+ * times in between. Returns 0 if there is none, if it is not known, and wherever zkcoord_guard_due() does.
+ */
+ZKCOORD_API
+int64_t zkcoord_guard_last_success_due(const zkcoord_guard *guard);
+
+/**
  * Returns the number of the shard that the guard holds; -1 for other guards and for NULL.
  */
 ZKCOORD_API int64_t zkcoord_guard_shard(const zkcoord_guard *guard);
@@ -2165,8 +2172,8 @@ ZKCOORD_API void zkcoord_multi_mutex_free(zkcoord_multi_mutex *mutex);
  * A semaphore: a number of permits that all clients of the ensemble share. Callers wait in order of arrival. A request for
  * many permits is never delayed by later requests for few.
  *
- * All clients that share the path must use the same number of permits. The first grant stores it in the node, as
- * Curator's SharedCount would. The nodes are those of Curator's InterProcessSemaphoreV2.
+ * No caller takes permits beyond the number that its own handle gives, so a deploy can change that number. The nodes are
+ * those of Curator's InterProcessSemaphoreV2.
  */
 typedef struct zkcoord_semaphore zkcoord_semaphore;
 
@@ -2199,9 +2206,8 @@ zkcoord_status zkcoord_semaphore_new_with_options(const zkcoord_client *client,
  * Acquires `permits` permits, all at once, and blocks until they are held. Returns a new guard; free it with
  * zkcoord_guard_free(), which releases them.
  *
- * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is 0, more than 500, or more than the semaphore has, and
- * if other clients use the semaphore with another number of permits. The message of a timeout names holders.
- * Otherwise as zkcoord_mutex_acquire().
+ * Fails with ZKCOORD_STATUS_INVALID_ARGUMENT if `permits` is 0, more than 500, or more than the semaphore has.
+ * The message of a timeout names holders. Otherwise as zkcoord_mutex_acquire().
  */
 ZKCOORD_API
 ZKCOORD_MUST_USE
@@ -2255,8 +2261,8 @@ zkcoord_status zkcoord_semaphore_acquire_with_options_async(const zkcoord_semaph
 
 /**
  * Reads the holders of permits, one entry for each permit, and after them the waiters. Blocks for the server's
- * answer. Returns a new queue; free it with zkcoord_queue_free(). A warning in it tells if the semaphore has
- * another number of permits.
+ * answer. Returns a new queue; free it with zkcoord_queue_free(). A warning in it tells if Curator or
+ * zkcoord 0.3 has stored another number of permits.
  *
  * Fails with ZKCOORD_STATUS_NOT_AUTHORIZED if the server refuses.
  */

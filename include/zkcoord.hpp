@@ -261,7 +261,7 @@ public:
     }
 
     /**
-     * Returns a semaphore. All clients that share it must give the same number of permits, from 1 to 2147483647. Of the options it
+     * Returns a semaphore. It grants nothing beyond this number of permits, from 1 to 2147483647. Of the options it
      * uses the identity and the name.
      */
     [[nodiscard]] Semaphore semaphore(const std::string &path, std::int64_t permits,

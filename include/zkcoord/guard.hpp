@@ -61,6 +61,13 @@ public:
         return std::chrono::system_clock::time_point(due);
     }
 
+    /** Returns the scheduled time of the job's last successful run, if there is one and its time is known. */
+    std::optional<std::chrono::system_clock::time_point> last_success_due() const noexcept {
+        const std::chrono::milliseconds due(zkcoord_guard_last_success_due(capi()));
+        if (due.count() == 0) return std::nullopt;
+        return std::chrono::system_clock::time_point(due);
+    }
+
     /** Returns the path of the lock's node, below the client's chroot; of the first one if there are several. */
     std::string node() const { return capi() ? zkcoord_guard_node(capi()) : ""; }
 

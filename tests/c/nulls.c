@@ -578,6 +578,7 @@ static void null_for_a_job(void) {
     CHECK(!zkcoord_job_status_running(NULL) && !zkcoord_job_status_overdue(NULL));
     CHECK(zkcoord_job_status_next_due(NULL) == 0);
     CHECK(!zkcoord_job_status_paused(NULL) && !zkcoord_job_status_triggered(NULL) && zkcoord_guard_due(NULL) == 0);
+    CHECK(zkcoord_guard_last_success_due(NULL) == 0);
     CHECK(zkcoord_job_status_attempts(NULL) == 0 && !zkcoord_job_status_given_up(NULL));
     zkcoord_job_status_free(NULL);
     REFUSED("once", zkcoord_once_forget, NULL, 1000);

@@ -294,6 +294,7 @@ static void a_job_is_given_up_paused_triggered_and_resumed(void) {
     OK(zkcoord_once_begin(job, TIMEOUT_MS, &turn, &err));
     zkcoord_guard *guard = zkcoord_turn_guard(turn);
     CHECK(zkcoord_guard_due(guard) > 0 && zkcoord_guard_due(guard) % 86400000 == 0);
+    CHECK(zkcoord_guard_last_success_due(guard) <= zkcoord_guard_due(guard));
     OK(zkcoord_guard_release(guard, TIMEOUT_MS, &err));
     OK(zkcoord_once_resume(job, TIMEOUT_MS, &err));
     OK(zkcoord_once_status(job, TIMEOUT_MS, &status, &err));

@@ -60,7 +60,7 @@ fn is_part(parent: &Node, objects: &[ObjectInfo], node: &Node) -> bool {
         || parent.queue.as_ref().is_some_and(|queue| queue.first == name)
         // Hide a job's record and history even if no job is listed, which happens when the job's only run was withdrawn.
         || [once::RECORD, once::HISTORY].contains(&name) && parent.child(once::HISTORY).is_some()
-        || name == once::RETRIES
+        || [once::RETRIES, once::SUCCESS].contains(&name)
         || matches!(node.data, Data::Control(_))
         || objects.iter().any(|object| match object.kind {
             ObjectKind::Semaphore => [LEASES, LOCKS].contains(&name),

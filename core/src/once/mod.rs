@@ -13,7 +13,7 @@
 //! | `status.rs` | the past and the next run |
 //! | `policy.rs`, `recurrence.rs`, `schedule.rs`, `expression.rs`, `fields.rs` | when a run is due |
 //! | `nodes.rs`, `record_node.rs`, `control_node.rs` | requests without the mutex, writes of the record, writes of the control node |
-//! | `record.rs`, `history.rs`, `adoptions.rs`, `control.rs`, `retries.rs`, `key.rs` | what is stored |
+//! | `record.rs`, `history.rs`, `last_success.rs`, `adoptions.rs`, `control.rs`, `retries.rs`, `key.rs` | what is stored |
 
 mod adoptions;
 mod begin;
@@ -27,6 +27,7 @@ mod function;
 mod history;
 mod host_zone;
 mod key;
+mod last_success;
 mod new_key;
 mod nodes;
 mod operator;
@@ -77,7 +78,7 @@ use expression::Expression;
 pub use expression::schedule_ambiguity;
 pub(crate) use key::is_key;
 use nodes::Nodes;
-pub(crate) use nodes::{ADOPTIONS, CONTROL, HISTORY, LOCK, RECORD, RETRIES};
+pub(crate) use nodes::{ADOPTIONS, CONTROL, HISTORY, LOCK, RECORD, RETRIES, SUCCESS};
 pub use options::Counted;
 use policy::Policy;
 pub(crate) use record::{Progress, Record};

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 use super::adoptions::Adoptions;
 use super::control::Control;
 use super::history::History;
+use super::last_success::LastSuccess;
 use super::record::Record;
 use super::recurrence::Recurrence;
 use super::retries::Retries;
@@ -24,6 +25,7 @@ pub(crate) fn samples() -> Vec<Vec<u8>> {
         "schedules 1 5;9 UTC 0 4 * * *;7 Asia/Tokyo @daily",
         "control 1;attempts 2 3 1789990000123 -;triggered;paused 1789990000456 ops-1:4711",
         "retries 1 1789990000123 2 1789990000001 returned",
+        "success 1 1789990000123 1789990000000",
     ]
     .map(Vec::from)
     .into()
@@ -35,6 +37,13 @@ pub(crate) fn check(data: &[u8]) -> Result<()> {
         .or_else(|_| check_adoptions(data))
         .or_else(|_| check_control(data))
         .or_else(|_| check_retries(data))
+        .or_else(|_| check_last_success(data))
+}
+
+fn check_last_success(data: &[u8]) -> Result<()> {
+    let success = LastSuccess::decode("/a", data)?;
+    assert_eq!(LastSuccess::decode("/a", &success.encode()).expect("read again"), success);
+    Ok(())
 }
 
 fn check_retries(data: &[u8]) -> Result<()> {

@@ -1,7 +1,7 @@
 //! The node of a job's record, which only the holder of the job's mutex writes.
 //!
 //! 1. Each write is a transaction with a check of the mutex's node, on the condition of the record's version. It may write the
-//!    history too, and the control (`control_node.rs`).
+//!    history too, the control (`control_node.rs`), and the last success.
 //! 2. If the reply is lost, the same write is made again. It is refused if the lost one was applied: then the node holds its data.
 //! 3. If the mutex is lost after a lost reply, the record shows whether the write was applied before.
 //! 4. If the record is missing, the job was forgotten. A run that is under way counts nevertheless, so its record is created again.
@@ -12,6 +12,7 @@ use super::control::Control;
 use super::control_node::{ControlChange, ControlNode, is_conflict};
 use super::ending::{End, Outcome, Start};
 use super::history::History;
+use super::last_success::LastSuccess;
 use super::nodes::{Nodes, StoredJob, first_set};
 use super::record::Record;
 use crate::error::{Error, ErrorCode, Result};
@@ -30,6 +31,10 @@ pub(super) struct RecordNode {
     control_node: ControlNode,
     /// `true` until the first write, if the record was found missing before the mutex was acquired (`new_key.rs`).
     pub(super) may_be_outdated: bool,
+    /// The content of the node of the last success, or `None` if it is missing.
+    stored_success: Option<LastSuccess>,
+    /// What the next write is to store there, if it differs.
+    success: Option<LastSuccess>,
 }
 
 /// What is written together with the record.
@@ -47,7 +52,20 @@ impl RecordNode {
     pub(super) fn new(nodes: Nodes, guard: &Guard, stored: &StoredJob) -> Result<RecordNode> {
         let lock = guard.hold()?.clone();
         let (version, control_node) = (stored.version, stored.control_node.clone());
-        Ok(RecordNode { nodes, lock, version, control_node, may_be_outdated: false })
+        Ok(RecordNode {
+            nodes,
+            lock,
+            version,
+            control_node,
+            may_be_outdated: false,
+            stored_success: stored.success,
+            success: None,
+        })
+    }
+
+    /// Makes the next write also store this as the last success.
+    pub(super) fn set_last_success(&mut self, success: Option<LastSuccess>) {
+        self.success = success.filter(|success| self.stored_success != Some(*success));
     }
 
     /// Stores that the run has succeeded, with the history.
@@ -55,6 +73,7 @@ impl RecordNode {
     /// # Errors
     /// Those of [`write`](RecordNode::write).
     pub(super) async fn write_success(&mut self, start: &Start, history: &History) -> Result<()> {
+        self.set_last_success(start.is_timed().then(|| LastSuccess::of(&start.record)));
         let record = loop {
             let Outcome { record, control } = start.outcome(End::Success, &self.control_node.control);
             // Leave the control state alone if the run has no part in it. Otherwise a planned stop may have changed it, which only
@@ -135,11 +154,14 @@ impl RecordNode {
             let mut writes = self.writes(&data);
             let first_beside = writes.len();
             writes.extend(self.extra_writes(beside));
+            let (success, success_member) = (self.success.map(LastSuccess::encode), writes.len());
+            writes.extend(success.as_deref().map(|data| self.success_write(data)));
             let fault = match link.multi(&writes).await {
                 Ok(written) => {
                     let no_result = || Error::internal("a transaction has no result for its write");
                     let (version, mtime) = first_set(&written).ok_or_else(no_result)?;
                     self.version = Some(version);
+                    self.stored_success = self.success.take().or(self.stored_success);
                     return Ok(Some(mtime));
                 }
                 Err(fault) => fault,
@@ -150,6 +172,12 @@ impl RecordNode {
                     held_node.session().wait_reconnect(&link).await;
                 }
                 (Some((Refusal::NoNode, LOCK)), _) | (_, Fault::Gone) if !is_reply_lost => return Err(lost()),
+                (Some((refusal, member)), _) if member == success_member => match refusal {
+                    Refusal::NoNode if self.stored_success.is_some() => self.stored_success = None,
+                    Refusal::NodeExists => self.stored_success = self.success,
+                    // Don't fail the job for an ACL or a quota. The time is then not known to the next run.
+                    _ => self.success = None,
+                },
                 (Some((refusal, member)), _) if member >= first_beside => match beside {
                     ExtraWrites::Control(_) if is_conflict(refusal) => return Ok(None),
                     ExtraWrites::Control(change) if self.control_node.note_refused(change) => {}
@@ -198,6 +226,14 @@ impl RecordNode {
         writes.extend(self.version.is_none().then_some(Write::Create { path, data: b"", mode }));
         writes.push(Write::Set { path, data: record, version: Some(self.version.unwrap_or(0)) });
         writes
+    }
+
+    fn success_write<'a>(&'a self, data: &'a [u8]) -> Write<'a> {
+        let path = self.nodes.success.as_str();
+        match self.stored_success {
+            Some(_) => Write::Set { path, data, version: None },
+            None => Write::Create { path, data, mode: NodeMode::Persistent },
+        }
     }
 
     fn extra_writes<'a>(&'a self, beside: ExtraWrites<'a>) -> Vec<Write<'a>> {

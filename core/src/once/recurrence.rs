@@ -81,6 +81,21 @@ impl Recurrence {
         Some((time, tolerance(interval)))
     }
 
+    /// Counts the scheduled times between two others, up to `max`.
+    pub(super) fn times_between(&self, earlier: i64, later: i64, max: usize) -> usize {
+        match self {
+            Recurrence::Never => 0,
+            // Round, because the times of a period shift a little.
+            Recurrence::Every(every) => {
+                usize::try_from((later - earlier - every / 2) / every).unwrap_or(0).min(max)
+            }
+            Recurrence::Schedule(schedule) => {
+                let times = std::iter::successors(schedule.next(earlier), |time| schedule.next(*time));
+                times.take_while(|time| *time < later).take(max).count()
+            }
+        }
+    }
+
     /// Returns the time from a call at `asked` until the run that follows the one it asks for. `None` if there is no such run.
     pub(super) fn until_following_run(&self, last: Option<&Record>, asked: i64) -> Option<Duration> {
         let (time, _) = self.next(&self.run(last, asked, asked, ""))?;

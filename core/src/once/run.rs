@@ -58,6 +58,7 @@ debug_fields!(OnceRun, guard);
 /// The details of a run that are attached to the held node of the job's mutex; see [`JobRun`].
 struct StartedRun {
     due: Option<SystemTime>,
+    last_success_due: Option<SystemTime>,
     /// `None` if a planned stop changes nothing, or is already being stored.
     start: parking_lot::Mutex<Option<Start>>,
     job: ZnodePath,
@@ -73,6 +74,10 @@ impl JobRun for StartedRun {
 
     /// Stores [`End::Stop`], so that a deployment costs a job neither an attempt nor a trigger. A run that has already lost its
     /// mutex has failed for that reason.
+    fn last_success_due(&self) -> Option<SystemTime> {
+        self.last_success_due
+    }
+
     fn note_cut_short(&self, mutex: &Arc<HeldNode>) {
         // Keep this locked to the end, so that a second caller cannot release the mutex before the write has its own guard.
         let mut pending = self.start.lock();
@@ -137,13 +142,15 @@ impl OnceRun {
     /// Records the start of a run. Returns `None` if an operator has changed the job since it was read.
     pub(super) async fn record(guard: Guard, mut node: RecordNode, start: Start) -> Result<Option<OnceRun>> {
         let undelivered = Some(Registration::write(&node.nodes.context));
+        // This matters only after a success of an earlier release, whose time is in the record that is now overwritten.
+        node.set_last_success(start.last_success);
         if !node.try_write(Some(&start.record), &start.history, start.control.clone()).await? {
             return Ok(None);
         }
-        let is_timed = start.record.every > 0 || start.history.schedule.is_some();
         let held_node = node.lock.held_node();
         held_node.set_job_run(Arc::new(StartedRun {
-            due: is_timed.then(|| system_time(start.record.scheduled)),
+            due: start.is_timed().then(|| system_time(start.record.scheduled)),
+            last_success_due: start.last_success.map(|success| system_time(success.scheduled)),
             start: start.may_give_back().then(|| start.clone()).into(),
             job: node.nodes.job.clone(),
             context: Arc::downgrade(&node.nodes.context),

@@ -64,6 +64,13 @@ pub extern "C" fn zkcoord_guard_due(guard: Option<&zkcoord_guard>) -> i64 {
     guard.and_then(|guard| guard.guard.due()).map_or(0, crate::time::since_1970)
 }
 
+/// Returns the scheduled time of the job's last successful run, in milliseconds since 1970, so that this run can make up for the
+/// times in between. Returns 0 if there is none, if it is not known, and wherever zkcoord_guard_due() does.
+#[unsafe(no_mangle)]
+pub extern "C" fn zkcoord_guard_last_success_due(guard: Option<&zkcoord_guard>) -> i64 {
+    guard.and_then(|guard| guard.guard.last_success_due()).map_or(0, crate::time::since_1970)
+}
+
 /// Returns the number of the shard that the guard holds; -1 for other guards and for NULL.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_guard_shard(guard: Option<&zkcoord_guard>) -> i64 {

@@ -108,8 +108,9 @@ class LockedCommand:
             text = f"acquired {path}, token {guard.token}"
             self._out.event("acquired", text, token=guard.token, node=guard.node)
         environment = {**_callers_environment(), "ZKCOORD_TOKEN": str(guard.token), "ZKCOORD_LOCK": path}
-        if guard.due is not None:
-            environment["ZKCOORD_DUE"] = guard.due.isoformat().replace("+00:00", "Z")
+        for name, due in (("ZKCOORD_DUE", guard.due), ("ZKCOORD_LAST_SUCCESS_DUE", guard.last_success_due)):
+            if due is not None:
+                environment[name] = due.isoformat().replace("+00:00", "Z")
         # The command may print its environment, or pass it on. The name of a file or a principal is no secret.
         for name in ("ZKCOORD_AUTH", "ZKCOORD_SASL", "ZKCOORD_TLS_KEY_PASSWORD"):
             value = environment.get(name, "")

@@ -111,7 +111,7 @@ def _checked_kind(client: Client, given: argparse.Namespace) -> str | None:
     # A damaged counter is listed as a value, and so is a binary one whose bytes happen to be printable.
     if given.action == "repair" or given.format:
         accepted.append("value")
-    # A semaphore's number of permits is such a counter.
+    # Curator keeps a semaphore's number of permits in such a counter.
     if given.format == "i32" and given.action in ("get", "set"):
         accepted.append("semaphore")
     found = kinds.expect(kinds.at(client, given.path, given.timeout), "a counter", accepted)

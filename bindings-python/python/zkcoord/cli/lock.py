@@ -88,7 +88,7 @@ def add_to(commands: options.Commands) -> None:
         "--permits",
         metavar="N",
         type=options.count,
-        help="use a semaphore with N permits; all clients must pass the same N",
+        help="use a semaphore with N permits",
     )
     parser.add_argument(
         "--take",
@@ -144,14 +144,10 @@ def _check_kind(
     timeout: float | None,
 ) -> None:
     if given.permits:
-        # All that remains of an idle semaphore is its number of permits, which looks like a 32-bit counter.
+        # A number of permits that Curator or zkcoord 0.3 has stored looks like a 32-bit counter.
         found = kinds.expect(objects, "a semaphore", ("semaphore", "counter"))
         if found and found.kind == "counter" and kinds.counter_format(client, found, timeout) != "i32":
             raise kinds.refusal(found, "a semaphore")
-        if found and found.kind == "counter" and found.detail != str(given.permits):
-            raise InvalidArgument(
-                f"--permits {given.permits}: {path} is a counter, or a semaphore with {found.detail} permits"
-            )
         return
     kinds.expect_lock(client, objects, "a mutex or read/write lock", timeout)
     if any(each.kind == "once" for each in objects) and not given.quiet:

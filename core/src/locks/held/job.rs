@@ -10,6 +10,9 @@ pub(crate) trait JobRun: Send + Sync {
     /// Returns the scheduled time of the run.
     fn due(&self) -> Option<SystemTime>;
 
+    /// Returns the scheduled time of the last successful run before it.
+    fn last_success_due(&self) -> Option<SystemTime>;
+
     /// Notes that a planned stop, of the client or of `serve`, ends the job before it has finished.
     fn note_cut_short(&self, mutex: &Arc<HeldNode>);
 }

@@ -96,6 +96,7 @@ impl Job {
             history: self.history.clone(),
             control,
             last_control,
+            last_success: None,
         })
     }
 

@@ -54,7 +54,7 @@ checks! {
     ContentionIsNoOutage, FloodedLimitIsKept, OneOfTwoTriesWins,
     // controlled_jobs.rs
     NoStartWhilePaused, TriggerIsNotDoubled, TriggerIsNotLost, TriggerWakesAReplica, AttemptsAreLimited,
-    AttemptsBackOff, RunKnowsItsTime, TriggeredRunSurvivesAStop, UnsuccessfulRunIsVisible,
+    AttemptsBackOff, RunKnowsItsTime, RunKnowsTheLastSuccess, TriggeredRunSurvivesAStop, UnsuccessfulRunIsVisible,
     // repeated_run.rs
     TriggerCostsNoScheduledRun,
     // counter.rs
@@ -77,7 +77,7 @@ checks! {
     JobReturnsItsResult, CloseLetsAJobFinish, FinishedJobIsRecorded, UnusedTurnIsWithdrawn,
     FailedJobCountsOnlyByItsStart,
     // locks.rs
-    LeaderHoldsTheLock, ResignEndsTheLead, RevocationIsStored, GrantHasTheStoredPermits, RefusedPermitsDiffer,
+    LeaderHoldsTheLock, ResignEndsTheLead, RevocationIsStored,
     ReleaseDeletesTheNode, DeletionIsNoticed,
     // many_keys.rs
     ForeignNodeIsRefused, ForeignNodeElsewhereGetsNoChild, ForeignNodeKeepsNoChild,
@@ -99,7 +99,7 @@ checks! {
     // questions.rs
     HolderAnswers,
     // permit_passing.rs
-    GrantChecksTheTotal, LeasesAreWithinTheTotal, UnknownNodeIsNotPassed, TryDoesNotWaitForAWaiter,
+    SmallerTotalIsNotStarved, LeasesAreWithinTheTotal, UnknownNodeIsNotPassed, TryDoesNotWaitForAWaiter,
     // permit_tries.rs
     TryGetsFreePermits,
     // queues.rs

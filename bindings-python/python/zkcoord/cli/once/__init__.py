@@ -32,8 +32,9 @@ with --every, a trial run by hand can cost the next scheduled one.
 A run succeeds if the command exits with 0 on its own. If it fails or its host dies, the next
 host to ask runs it again. The servers' clock decides when a run is due; see docs/once.md.
 With --every, a run may start up to a quarter of the period early.
-The command gets its scheduled time in ZKCOORD_DUE, like 2026-01-31T02:00:00Z. The rest of
-the environment and signals work as for zkcoord lock.
+The command gets its scheduled time in ZKCOORD_DUE, like 2026-01-31T02:00:00Z, and that of
+the last successful run in ZKCOORD_LAST_SUCCESS_DUE if it is known. The rest of the
+environment and signals work as for zkcoord lock.
 
 Without --timeout, a process skips a recurring job if eight others have stood by for its run
 for 30 s. A standby takes over 10 s after a failure, and at once after a planned stop.
@@ -183,9 +184,9 @@ def run(given: argparse.Namespace, out: Console) -> int:
 
 def _run_in_turn(given: argparse.Namespace, out: Console, locked: command.LockedCommand, turn: Turn) -> int:
     """Runs the command. Returns the exit code, which is 0 only if the run has succeeded."""
-    os.environ.pop(
-        "ZKCOORD_DUE", None
-    )  # a job without a time must not inherit that of the job which started it
+    # A job without these times must not inherit those of the job which started it.
+    for name in ("ZKCOORD_DUE", "ZKCOORD_LAST_SUCCESS_DUE"):
+        os.environ.pop(name, None)
     try:
         ended = locked.run(turn.guard)
     except CannotRun:

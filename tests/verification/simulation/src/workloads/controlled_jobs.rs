@@ -60,6 +60,7 @@ struct Call {
 /// A call of the job's function.
 struct Run {
     due: u64,
+    last_success_due: Option<u64>,
     host: Host,
     began: Millis,
     ended: Millis,
@@ -104,10 +105,12 @@ impl ControlledJobs {
 
     async fn work(&self, caller: &Caller, guard: Guard, cancel: &Notify) -> Result<(), Failure> {
         let due = guard.due().and_then(|due| due.duration_since(UNIX_EPOCH).ok()).expect("a run has a time");
+        let last_success_due = guard.last_success_due().and_then(|due| due.duration_since(UNIX_EPOCH).ok());
         world::note(format_args!("runs the job of {due:?}"));
         let index = self.runs.lock().len();
         self.runs.lock().push(Run {
             due: due.as_millis() as u64,
+            last_success_due: last_success_due.map(|due| due.as_millis() as u64),
             host: caller.host,
             began: world::now(),
             ended: NEVER,
@@ -322,6 +325,12 @@ impl ControlledJobs {
         }
         for run in self.runs.lock().iter() {
             check!(RunKnowsItsTime, starts.iter().any(|start| start.due == run.due), "{}", run.due);
+            // A host that was paused may begin its run after later ones, so any start for its time may be its own.
+            let last_success =
+                |index: usize| starts[..index].iter().rfind(|it| it.has_succeeded).map(|it| it.due);
+            let mut own = (0..starts.len()).filter(|index| starts[*index].due == run.due);
+            let is_right = own.any(|index| last_success(index) == run.last_success_due);
+            check!(RunKnowsTheLastSuccess, is_right, "{:?} at {}", run.last_success_due, run.due);
         }
     }
 
