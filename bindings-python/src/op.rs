@@ -177,8 +177,8 @@ impl Op {
         self.stage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Blocks this thread until the operation is done.
-    fn block(&self, py: Python<'_>) -> PyResult<Py<PyAny>> {
+    /// Blocks this thread until the operation is done, or `is_cancelled` returns true.
+    fn block(&self, py: Python<'_>, is_cancelled: Option<&Bound<'_, PyAny>>) -> PyResult<Py<PyAny>> {
         let stage = mem::replace(&mut *self.stage(), Stage::Over);
         let mut pending = match stage {
             Stage::Pending(pending) => pending,
@@ -197,10 +197,12 @@ impl Op {
                 delay_closed_error(py, &outcome)?;
                 return self.deliver(py, outcome);
             }
-            if self.is_cancelled.load(Ordering::Relaxed) {
+            if self.is_cancelled.load(Ordering::Relaxed)
+                || is_cancelled.map_or(Ok(false), |is_cancelled| is_cancelled.call0()?.is_truthy())?
+            {
                 return self.deliver(py, Err(cancelled()));
             }
-            if !self.is_interruptible && !on_main_thread(py)? {
+            if !self.is_interruptible && is_cancelled.is_none() && !on_main_thread(py)? {
                 // Only the main thread handles signals.
                 slice = Duration::MAX;
             }
@@ -227,12 +229,14 @@ impl Op {
     }
 
     /// Blocks until the operation is done. Raises its error, or the exception of a signal handler.
-    fn wait(slf: &Bound<'_, Op>) -> PyResult<Py<PyAny>> {
+    /// Asks `is_cancelled` once in every [`SLICE`], and cancels the operation if it returns true.
+    #[pyo3(signature = (is_cancelled=None))]
+    fn wait(slf: &Bound<'_, Op>, is_cancelled: Option<&Bound<'_, PyAny>>) -> PyResult<Py<PyAny>> {
         let py = slf.py();
         if let Some(dispatcher) = greenlets::dispatcher(py)? {
-            return dispatcher.call_method1("wait", (slf,)).map(Bound::unbind);
+            return dispatcher.call_method1("wait", (slf, is_cancelled)).map(Bound::unbind);
         }
-        slf.get().block(py)
+        slf.get().block(py, is_cancelled)
     }
 
     /// Begins the operation, and returns whether it is done already, so that [`result`](Op::result) returns the outcome. Otherwise

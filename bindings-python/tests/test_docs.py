@@ -13,13 +13,14 @@ import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
+from datetime import UTC, date, datetime, time, timedelta
 from pathlib import Path
 from types import CodeType
 from typing import Any
 
 import pytest
 import zkcoord
-from conftest import TIMEOUT, Background, Database, Sandbox
+from conftest import TIMEOUT, Background, Database, Sandbox, eventually
 from documents import ROOT, blocks, noted
 from zkcoord import Client, aio
 
@@ -350,3 +351,24 @@ def test_the_tests_of_the_web_shop_pass() -> None:
     folder = ROOT / "examples/tutorial"
     ran = subprocess.run([sys.executable, "-m", "pytest", folder], capture_output=True, text=True)
     assert ran.returncode == 0, ran.stdout + ran.stderr
+
+
+def test_the_daily_job_leaves_no_day_out_after_downtime_and_a_failure(
+    client: Client, caplog: pytest.LogCaptureFixture
+) -> None:
+    recipe, days = noted(next(block for block in blocks("once") if "last_success_due" in block)), []
+
+    def compact(day: date) -> None:
+        days.append(day)
+        if len(days) == 3:
+            raise OSError("the disk is full")
+
+    exec(recipe, {"client": client, "write": compact})
+    [today] = days
+    due = int(datetime.combine(today - timedelta(days=4), time(3), UTC).timestamp() * 1000)
+    client.value("/jobs/compaction/record").set(f"once 1 done {due} {due} 0 old".encode())
+    with pytest.raises(OSError, match="the disk is full"):
+        exec(recipe, {"client": client, "write": compact})
+    exec(recipe.replace("begin()", f"begin({TIMEOUT})"), {"client": client, "write": compact})
+    assert [(today - day).days for day in days[1:]] == [3, 2, 3, 2, 1, 0]
+    assert eventually(lambda: caplog.text.count("the job has skipped 3 of its scheduled times") == 1)

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._arguments.acquire_options import checked
+from zkcoord._arguments.cancel import Event
 from zkcoord._blocking.lock import Lock
 from zkcoord._operations.base import RecipeWithStats
 from zkcoord._runtime.owner import current_greenlet
@@ -35,6 +36,7 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
         max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
+        cancel: Event | None = None,
     ) -> Guard:
         """Acquires all the mutexes, with one timeout for the whole call.
 
@@ -44,6 +46,7 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
             max_hold: As for :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`, like the next two.
             max_waiters: The number of callers that may wait for each of the mutexes already.
             on_queued: A function that is called with the position in the queue of the mutex that is waited for.
+            cancel: An event that ends the wait, as for :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
 
         Returns:
             One guard for all of them, which is lost if one of them is lost. Each path has its own token:
@@ -55,7 +58,7 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
         return self._acquire(
-            given, limit, lambda options: self._native.acquire(limit, options, current_greenlet())
+            given, limit, cancel, lambda options: self._native.acquire(limit, options, current_greenlet())
         )
 
     def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 from zkcoord import _arguments
 from zkcoord._arguments.acquire_options import checked
+from zkcoord._arguments.cancel import Event
 from zkcoord._blocking.lock import Lock
 from zkcoord._operations.locks import MutexOperations
 from zkcoord._runtime.owner import current_greenlet
@@ -34,6 +35,7 @@ class Mutex(MutexOperations, Lock):
         max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
+        cancel: Event | None = None,
     ) -> Guard:
         """Acquires the lock and waits until it is granted. One round trip if it is free.
 
@@ -52,6 +54,8 @@ class Mutex(MutexOperations, Lock):
             on_queued: A function that is called with the position in the queue if the call has to wait, and again when
                 another position is known. 1 is the next in line. It runs on a thread of zkcoord, and must not make
                 blocking calls of zkcoord. With more than 100 waiters ahead, the reported position may be too high.
+            cancel: An event, such as ``guard.lost`` or a :class:`threading.Event`. Within 50 ms after it is set, the
+                call leaves the queue and raises :class:`~zkcoord.Cancelled`.
 
         Returns:
             A guard that must be released: use it in a ``with`` statement.
@@ -75,7 +79,7 @@ class Mutex(MutexOperations, Lock):
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
         guard = self._acquire(
-            given, limit, lambda options: self._for_call().acquire(limit, options, current_greenlet())
+            given, limit, cancel, lambda options: self._for_call().acquire(limit, options, current_greenlet())
         )
         if not self._admit(guard):
             raise held_for_another_request(self._subject)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+from zkcoord._arguments.cancel import Event, wait
 from zkcoord._operations.limits import RateLimiterOperations
 from zkcoord.decision import Decision
 from zkcoord.permit_reservation import PermitReservation
@@ -41,7 +42,7 @@ class RateLimiter(RateLimiterOperations):
             return "429 Too Many Requests"
     """
 
-    def acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> None:
+    def acquire(self, permits: int = 1, timeout: float | timedelta | None = None, *, cancel: Event | None = None) -> None:
         """Waits until ``permits`` may be used, all at once. They are used up and need not be released.
 
         A call that cannot succeed in time raises as soon as that is known, often at once. The error's ``retry_after``
@@ -51,10 +52,11 @@ class RateLimiter(RateLimiterOperations):
             permits: The number of permits, at most the burst.
             timeout: The seconds to wait, including the time while no server can be reached. ``None``: no limit; 0: use
                 them only if they are free now.
+            cancel: An event that ends the wait, as for :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
-        self._acquire(permits, timeout).wait()
+        wait(self._acquire(permits, timeout), cancel)
 
-    def reserve(self, permits: int, timeout: float | timedelta | None = None) -> PermitReservation:
+    def reserve(self, permits: int, timeout: float | timedelta | None = None, *, cancel: Event | None = None) -> PermitReservation:
         """Waits as :meth:`acquire` does, and returns the permits as an estimate that can be settled later.
 
         Unlike :meth:`acquire`, it can be overtaken by other clients while it waits.
@@ -64,7 +66,8 @@ class RateLimiter(RateLimiterOperations):
             reservation = limiter.reserve(40, timeout=5)
             reservation.settle(25)  # the other 15 are free again
         """
-        return PermitReservation(self._reserve(permits, timeout).wait(), self._client, self._name)
+        reserved = wait(self._reserve(permits, timeout), cancel)
+        return PermitReservation(reserved, self._client, self._name)
 
     def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> bool:
         """Uses ``permits`` if all of them are free now. Returns ``True`` if they were. Does not wait for others.

@@ -7,6 +7,7 @@ from datetime import timedelta
 
 from zkcoord import _arguments
 from zkcoord._arguments.acquire_options import checked
+from zkcoord._arguments.cancel import Event
 from zkcoord._blocking.lock import Lock
 from zkcoord._operations.locks import SemaphoreOperations
 from zkcoord.contender import Queue
@@ -16,16 +17,11 @@ from zkcoord.guard import Guard
 class Semaphore(SemaphoreOperations, Lock):
     """A number of permits that all clients share. Made by ``client.semaphore(path, permits)``.
 
-    All clients of the path must give the same number of permits. The first grant stores it, as Curator's
-    ``SharedCount`` would, and a client that gives another number gets :class:`~zkcoord.InvalidArgument`. To change it,
-    set the counter at the path: ``client.counter(path, format="i32").set(number)``. Callers wait in order of
+    No caller takes permits beyond its own number, so a deploy can change that number. Callers wait in order of
     arrival; later requests for few permits never delay a request for many. On the same path it works with Curator's
     ``InterProcessSemaphoreV2``.
 
     ``with semaphore as guard:`` is short for ``with semaphore.acquire() as guard:``.
-
-    Permits that are held stay held when the number changes. Curator's semaphore follows the stored number only if it
-    uses a ``SharedCount`` at that path.
 
     Example::
 
@@ -42,6 +38,7 @@ class Semaphore(SemaphoreOperations, Lock):
         max_hold: float | timedelta | None = None,
         max_waiters: int | None = None,
         on_queued: Callable[[int], object] | None = None,
+        cancel: Event | None = None,
     ) -> Guard:
         """Acquires ``permits``, all at once: it holds none while it waits for more.
 
@@ -52,20 +49,21 @@ class Semaphore(SemaphoreOperations, Lock):
             max_hold: As for :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`, like the next two.
             max_waiters: The number of callers that may wait for permits already.
             on_queued: A function that is called with the position in the queue.
+            cancel: An event that ends the wait, as for :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
 
         Returns:
             One guard for all of them. Its token is unique, but cannot fence: other clients hold permits too, and a
             later grant can have a smaller token.
 
         Raises:
-            InvalidArgument: ``permits`` is out of range, or the semaphore has another number of permits.
+            InvalidArgument: ``permits`` is out of range.
             AcquireTimeout: It timed out; the message names holders. Also a ``TimeoutError``.
             ZkcoordError: Otherwise as :meth:`Mutex.acquire() <zkcoord.Mutex.acquire>`.
         """
         given = checked(max_hold, max_waiters, on_queued)
         wanted, limit = _arguments.count("permits", permits), _arguments.timeout(timeout)
         return self._acquire(
-            given, limit, lambda options: self._native.acquire(wanted, limit, options), wanted
+            given, limit, cancel, lambda options: self._native.acquire(wanted, limit, options), wanted
         )
 
     def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> Guard | None:
@@ -93,7 +91,7 @@ class Semaphore(SemaphoreOperations, Lock):
             timeout: The seconds that the servers may take. ``None``: no limit.
 
         Returns:
-            A list of :class:`~zkcoord.Contender`. Its ``warnings`` tell if the semaphore has another number of permits.
+            A list of :class:`~zkcoord.Contender`. Its ``warnings`` tell if another number of permits is stored.
 
         Raises:
             ZkcoordError: As for :meth:`Mutex.inspect() <zkcoord.Mutex.inspect>`.

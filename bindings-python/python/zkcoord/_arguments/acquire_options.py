@@ -8,6 +8,7 @@ from typing import TypedDict
 
 from zkcoord import _arguments, _zkcoord
 from zkcoord._arguments import functions
+from zkcoord._arguments.cancel import Event
 
 
 class AcquireOptions(TypedDict, total=False):
@@ -17,6 +18,7 @@ class AcquireOptions(TypedDict, total=False):
     max_hold: float | timedelta | None
     max_waiters: int | None
     on_queued: Callable[[int], object] | None
+    cancel: Event | None  # of the blocking API
     permits: int  # of semaphores
 
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar, Unpack, cast, overloa
 from zkcoord import _zkcoord
 from zkcoord._arguments import lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
+from zkcoord._arguments.cancel import Event, wait
 from zkcoord._blocking.block import Block
 from zkcoord._blocking.event_loop import LoopAcquire
 from zkcoord._blocking.locked import Locked
@@ -86,6 +87,7 @@ class Lock(LockAdvice, Block[Guard]):
         self,
         options: _zkcoord._AcquireOptions,
         timeout: float | None,
+        cancel: Event | None,
         begin: Callable[[_zkcoord._AcquireOptions], _zkcoord.Op[_zkcoord.Guard]],
         permits: int = 1,
     ) -> Guard:
@@ -97,11 +99,11 @@ class Lock(LockAdvice, Block[Guard]):
         start_span = cast("Traced", self._client)._start_span
         if start_span is None:
             origin.announce(origin.call_site(), blocks_thread=True)
-            native = begin(options).wait()
+            native = wait(begin(options), cancel)
         else:
             with start_span(self._subject) as span:
                 origin.announce(origin.call_site(), blocks_thread=True)
-                native = begin(span.watch_queue(options)).wait()
+                native = wait(begin(span.watch_queue(options)), cancel)
                 span.set_result(native)
         guard = Guard(native, self._client)
         if in_loop:

@@ -137,7 +137,7 @@ class LockFactory(Generic[_Mutex, _ReentrantMutex, _RwLock, _Semaphore, _MultiMu
 
         Args:
             path: The directory of the semaphore, below the chroot; created if it is missing.
-            permits: The number of permits. All clients of the path must give the same number.
+            permits: The number of permits. No caller takes permits beyond its own number.
             identity: As for :meth:`mutex`.
             name: As for :meth:`mutex`.
 

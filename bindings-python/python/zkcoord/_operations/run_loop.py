@@ -14,7 +14,7 @@ from zkcoord._interpreter.success import JobStart
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._runtime import log
 from zkcoord._runtime.owner import FunctionScope
-from zkcoord.errors import ClosedError, LockLost, ZkcoordError
+from zkcoord.errors import Cancelled, ClosedError, LockLost, ZkcoordError
 
 _T = TypeVar("_T")
 _Guard = TypeVar("_Guard", bound=GuardOperations)
@@ -140,7 +140,7 @@ def _is_interruption(error: BaseException | None, depth: int = 16) -> bool:
         return all(_is_interruption(member, depth - 1) for member in error.exceptions)
     # asyncio is slow to import, and cannot have cancelled anything unless the program has imported it.
     cancelled = getattr(sys.modules.get("asyncio"), "CancelledError", LockLost)
-    return isinstance(error, LockLost | ClosedError | cancelled) or _is_interruption(
+    return isinstance(error, LockLost | ClosedError | Cancelled | cancelled) or _is_interruption(
         error.__cause__, depth - 1
     )
 

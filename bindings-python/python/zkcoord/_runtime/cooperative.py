@@ -25,6 +25,9 @@ from zkcoord._runtime import hubs
 _T = TypeVar("_T")
 _P = ParamSpec("_P")
 
+# The seconds between two looks at whether a wait is cancelled, as for a thread.
+_CANCEL_INTERVAL = 0.05
+
 
 class Dispatcher:
     """The completion queue of a hub."""
@@ -42,10 +45,10 @@ class Dispatcher:
         self._is_calling = False
         self._watch()
 
-    def wait(self, operation: _zkcoord.Op[_T], *ignored: type[BaseException]) -> _T:
+    def wait(self, operation: _zkcoord.Op[_T], is_cancelled: Callable[[], bool] | None, *ignored: type[BaseException]) -> _T:
         """Runs the operation and returns its result, while other greenlets run.
 
-        The ``ignored`` exceptions do not end the wait.
+        It is cancelled once ``is_cancelled`` returns ``True``. The ``ignored`` exceptions do not end the wait.
         """
         number, done = next(self._numbers), self._hub.semaphore(0)
         operation.start(self._queue, number)
@@ -54,7 +57,9 @@ class Dispatcher:
             while True:
                 with suppress(*ignored):
                     self._watch()
-                    done.acquire()
+                    while not done.acquire(timeout=is_cancelled and _CANCEL_INTERVAL):
+                        if is_cancelled and is_cancelled():
+                            operation.cancel()
                     break
             return operation.result()
         finally:

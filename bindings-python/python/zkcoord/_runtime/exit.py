@@ -37,7 +37,7 @@ def _at_exit() -> None:
         # Greenlets run only while this one waits through the hub, which shut_down() does not.
         dispatcher = cooperative.Dispatcher.main and cooperative.dispatcher()
         if dispatcher and (draining := _zkcoord.drain(enclosing_functions())):
-            dispatcher.wait(draining, SystemExit)  # the hub itself reports a signal handler's errors
+            dispatcher.wait(draining, None, SystemExit)  # the hub itself reports a signal handler's errors
         _zkcoord.shut_down()
     finally:
         cooperative.flush()  # a thread may be waiting for its callback of a loss
