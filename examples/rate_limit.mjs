@@ -9,7 +9,7 @@ import { AcquireTimeoutError, connect } from 'zkcoord'
 
 const client = await connect(process.env.ZKCOORD_HOSTS ?? 'localhost:2181')
 try {
-  const limiter = client.rateLimiter('/examples/api-limit', { permits: 5, per: 1_000 })
+  const limiter = client.rateLimiter('/examples/api-limit', { permits: 5, per: Temporal.Duration.from({ seconds: 1 }) })
   let calls = 0
 
   // Waits for a permit, for at most 30 seconds.

@@ -2,6 +2,7 @@
 
 import type { AcquireOptions as NativeOptions } from '../native.cjs'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import { type CallOptions, type CheckedCallOptions, callOptions } from './options.js'
 
 /** Options of acquiring a lock, the same for all locks. */
@@ -10,7 +11,7 @@ export interface AcquireOptions extends CallOptions {
    * The time in milliseconds after which the lock is given up although it was not released, as by {@link Guard.maxHold}. It starts
    * when the lock is acquired. Without it, or with `Infinity`, there is no limit.
    */
-  maxHold?: number | undefined
+  maxHold?: Duration | undefined
   /**
    * The number of callers that may wait for the lock already. With more of them, the call fails at once with an
    * {@link AcquireTimeoutError}. Holders do not count: with `0` the call waits only as the next in line. For several locks, this

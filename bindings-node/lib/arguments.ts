@@ -6,6 +6,7 @@ import { inspect } from 'node:util'
 import { isDate, isGeneratorFunction, isGeneratorObject, isMap, isPromise, isUint8Array } from 'node:util/types'
 
 import native from '../native.cjs'
+import { type Duration, isTemporalDuration, totalMilliseconds } from './duration.js'
 import { type ArgumentKind, argumentError, type InvalidArgumentError } from './error.js'
 import { refuseIfLazy } from './lazy_result.js'
 
@@ -55,7 +56,7 @@ export function options<T extends object>(
   if (typeof value !== 'object' || value === null) throw invalid(argument, value, 'must be an object')
   if (value instanceof AbortSignal) return options({ signal: value } as T, names, argument)
   // These have no properties to refuse, so they would pass for empty options.
-  if (isDate(value) || isMap(value) || isPromise(value))
+  if (isDate(value) || isMap(value) || isPromise(value) || isTemporalDuration(value))
     throw invalid(argument, value.constructor, 'must be a plain object')
   for (const [name, given] of Object.entries(value)) {
     if (given === undefined || names.includes(name as never)) continue
@@ -67,21 +68,25 @@ export function options<T extends object>(
 }
 
 /**
- * Checks a duration in milliseconds; `undefined` and `Infinity` mean forever.
+ * Checks a duration, and returns its milliseconds; `undefined` and `Infinity` mean forever.
  *
  * @internal
  */
-export function milliseconds(argument: string, value: number | undefined): number | undefined {
+export function milliseconds(argument: string, value: Duration | undefined): number | undefined {
   return value === undefined || value === Infinity ? undefined : duration(argument, value)
 }
 
 /**
- * Checks a finite duration in milliseconds.
+ * Checks a finite duration, and returns its milliseconds.
  *
  * @internal
  */
-export function duration(key: string, value: number | undefined): number {
-  if (typeof value !== 'number') throw badNumber(key, value, 'must be a number of milliseconds')
+export function duration(key: string, value: Duration | undefined): number {
+  if (typeof value !== 'number') {
+    if (!isTemporalDuration(value)) throw badNumber(key, value, 'must be a number of milliseconds or a Temporal.Duration')
+    if (value.years === 0 && value.months === 0) return duration(key, totalMilliseconds(value))
+    throw invalid(key.replace(/.*\./, ''), String(value), 'must have no months or years, whose lengths vary', 'range')
+  }
   if (value >= 0 && value < Infinity) return value
   throw badNumber(key, value, requirement(key) ?? 'must be a number of milliseconds, 0 or more')
 }

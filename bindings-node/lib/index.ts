@@ -75,6 +75,7 @@ export type {
   UniqueNumbers,
   Versioned,
 } from './counter.js'
+export type { Duration, TemporalDuration } from './duration.js'
 export type { Election, ElectionOptions } from './election.js'
 export type { ArgumentKind } from './error.js'
 export {

@@ -3,6 +3,7 @@
 import type { Client as NativeClient } from '../native.cjs'
 import { type AcquireOptions, acquireOptions } from './acquire_options.js'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import type { Guard } from './guard.js'
 import { formatSession } from './json.js'
 import { LockCalls } from './lock_calls.js'
@@ -29,7 +30,7 @@ export interface LockOptions extends AcquireOptions {
   /**
    * The maximum wait for the lock in milliseconds; with `ifAvailable`, for the server's answer. An addition to Web Locks.
    */
-  timeout?: number | undefined
+  timeout?: Duration | undefined
   /** Not supported, because it would make tokens meaningless. `true` rejects with a `NotSupportedError`. */
   steal?: boolean | undefined
 }

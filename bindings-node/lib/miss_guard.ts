@@ -8,6 +8,7 @@ import type {
   MissGuardOptions as NativeOptions,
 } from '../native.cjs'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import { call, settle } from './op.js'
 import { type CallOptions, type CheckedCallOptions, callOptions } from './options.js'
 import { newOwner } from './owner.js'
@@ -18,9 +19,9 @@ export interface MissGuardOptions {
   /** The number of misses within the window that make a key absent: 1 to 1000. Default 3. */
   threshold?: number | undefined
   /** The time in which misses count together, in milliseconds, up to 24 hours. Default 60 000. */
-  window?: number | undefined
+  window?: Duration | undefined
   /** The time for which such a key is answered as absent, in milliseconds, up to 24 hours. Default 30 000. */
-  hold?: number | undefined
+  hold?: Duration | undefined
   /**
    * With `true`, a value that one call has found is also the result of the calls of this client that began before its
    * load. They get the same object. With `false`, each loads the key itself. Default `true`.
@@ -30,7 +31,7 @@ export interface MissGuardOptions {
    * The time in milliseconds after which other callers may load a key that is still being loaded, up to 24 hours. The slow
    * load goes on, and its caller gets the value. Default 60 000.
    */
-  loadTimeout?: number | undefined
+  loadTimeout?: Duration | undefined
   /**
    * The outcome when no server answers. `'raise'`, the default: the call waits for a connection, and rejects if its timeout
    * is 0. `'allow'`: the key is loaded without the servers when none could be reached for a quarter of the session timeout,

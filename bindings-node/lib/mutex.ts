@@ -4,6 +4,7 @@ import type { Lock as NativeLock } from '../native.cjs'
 import { type AcquireOptions, acquireOptions } from './acquire_options.js'
 import { advise, FOR_LOCKS } from './advice.js'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import type { Guard } from './guard.js'
 import { type Queue, toQueue } from './inspect.js'
 import { LockCalls } from './lock_calls.js'
@@ -33,7 +34,7 @@ export interface MutexOptions {
    * The next `acquire` then takes no request, and its guard has the same **token**. When another client queues, the lock is
    * released for it. With `0`, the default, a release is a release.
    */
-  linger?: number | undefined
+  linger?: Duration | undefined
   /**
    * The text in its nodes, such as an address or a reason, which {@link Mutex.inspect} shows. Default:
    * {@link ConnectOptions.identity}. The lock is handed over and lingers only for mutexes with the same identity.

@@ -1,6 +1,7 @@
 // Options of connect() and of calls.
 
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import { Sasl } from './sasl.js'
 import { type TlsOptions, tlsOptions } from './tls.js'
 
@@ -10,7 +11,7 @@ export interface CallOptions {
    * The maximum duration of the call in milliseconds, including the time in which no server can be reached. `0` tries
    * once. Without it, or with `Infinity`, the call waits forever.
    */
-  timeout?: number | undefined
+  timeout?: Duration | undefined
   /** Cancels the call, which then rejects with the signal's `reason`, as `fetch` does. */
   signal?: AbortSignal | undefined
 }
@@ -36,15 +37,15 @@ export interface ConnectOptions {
    * The time in milliseconds after which the servers end the session, and release its locks, if they hear nothing from
    * this client: from 100 to 24 hours. The servers may grant less or more. Default 10 000.
    */
-  sessionTimeout?: number | undefined
+  sessionTimeout?: Duration | undefined
   /** The maximum duration of connecting, in milliseconds. Default 10 000. */
-  connectTimeout?: number | undefined
+  connectTimeout?: Duration | undefined
   /**
    * The milliseconds for which `close` waits for running functions. A function that runs for longer after a planned stop (`leave`,
    * `resign`, the move of a shard, or `close`) keeps its lock, with a warning. From 0 to 24 h; by default 3/8 of the session timeout.
    * It never extends a lease or a `maxHold`.
    */
-  gracePeriod?: number | undefined
+  gracePeriod?: Duration | undefined
   /** The text by which others recognize this client in a queue. Default `host:pid`. */
   identity?: string | undefined
   /**

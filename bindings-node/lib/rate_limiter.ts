@@ -2,6 +2,7 @@
 
 import type { DecisionValues, RateLimiter as NativeRateLimiter } from '../native.cjs'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions, type PermitOptions, permitOptions } from './options.js'
 import { PermitReservation } from './permit_reservation.js'
@@ -27,7 +28,7 @@ export interface RateLimiterOptions {
    */
   permits: number
   /** The length of the interval in milliseconds. Default 1 000. */
-  per?: number | undefined
+  per?: Duration | undefined
   /**
    * The outcome of a call when no server answers. `'raise'`, the default: the call rejects, or waits for a connection if it waits at
    * all. `'allow'` and `'deny'`: it is answered as if there were no limit, or as if it were exhausted; `acquire` when no
@@ -89,7 +90,7 @@ export interface LimitChange extends CallOptions {
   /** The number of permits that may be used in any interval of length `per`. May have a fraction. */
   permits?: number | undefined
   /** The length of the interval in milliseconds. */
-  per?: number | undefined
+  per?: Duration | undefined
   /** The number of permits that may be used at once. */
   burst?: number | undefined
 }
@@ -240,7 +241,7 @@ export class RateLimiter {
    * await limiter.pause(500, { timeout: 2_000 })
    * ```
    */
-  async pause(duration: number, options?: CallOptions): Promise<void> {
+  async pause(duration: Duration, options?: CallOptions): Promise<void> {
     const milliseconds = check.duration('pause.duration', duration)
     await call(callOptions(options), (timeout) => this.#native.pause(milliseconds, timeout))
   }

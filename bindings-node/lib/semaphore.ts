@@ -17,8 +17,8 @@ import { bindToThread } from './thread.js'
 /** Options of {@link Client.semaphore}. */
 export interface SemaphoreOptions {
   /**
-   * The number of permits. The first grant stores it, as Curator's `SharedCount` would; a client that gives another number
-   * gets an {@link InvalidArgumentError}. To change it, set the counter at the path, with the format `'i32'`.
+   * The number of permits. No caller takes permits beyond its own number, so a deploy can change it. Callers with different
+   * numbers are served strictly in order, and log a warning.
    */
   permits: number
   /** The text that others see in its nodes, as {@link MutexOptions.identity}. */
@@ -88,7 +88,7 @@ export class Semaphore {
 
   /**
    * Returns the holders of permits, one entry for each permit, and after them the clients that wait. Its `warnings` tell if
-   * the semaphore has another number of permits.
+   * Curator or zkcoord 0.3 has stored another number of permits.
    *
    * @param options - `timeout` in milliseconds, and `signal`
    * @throws the errors of {@link Mutex.inspect}

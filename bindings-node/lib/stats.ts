@@ -2,6 +2,7 @@
 
 import type { WaitStats as NativeWaitStats } from '../native.cjs'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 
 /**
  * Statistics of the times for which locks were held. A hold counts when its guard is released, and
@@ -74,7 +75,7 @@ export class WaitStats {
    * if (mutex.stats().successProbability(200) < 0.5) return busy()
    * ```
    */
-  successProbability(budget: number): number {
-    return this.#native.successProbability(budget === Infinity ? budget : check.duration('budget', budget))
+  successProbability(budget: Duration): number {
+    return this.#native.successProbability(budget === Infinity ? Infinity : check.duration('budget', budget))
   }
 }

@@ -2,6 +2,7 @@
 
 import type { StripedCounter as NativeStripedCounter } from '../native.cjs'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import { call, unwrap } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
 import { bindToThread } from './thread.js'
@@ -9,7 +10,7 @@ import { bindToThread } from './thread.js'
 /** Options of {@link Client.stripedCounter}. */
 export interface StripedCounterOptions {
   /** The maximum time before an add is written, in milliseconds. With `0` it is written at once. Default 100. */
-  flushInterval?: number | undefined
+  flushInterval?: Duration | undefined
   /** Its label in metrics. */
   name?: string | undefined
 }

@@ -3,6 +3,7 @@
 import type { Client as NativeClient, SweepOptions as NativeOptions } from '../native.cjs'
 import * as check from './arguments.js'
 import { defer } from './defer.js'
+import type { Duration } from './duration.js'
 import { listen, unlisten } from './events.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
@@ -15,7 +16,7 @@ export interface SweepOptions extends CallOptions {
    * Also deletes the keys of jobs that do not run, and whose record has not been written for so many milliseconds. The job of such a
    * key runs again if a client asks for it. Without it, all keys are kept.
    */
-  onceOlderThan?: number | undefined
+  onceOlderThan?: Duration | undefined
   /**
    * Also deletes the nodes that have no data, and no children any more, such as the directories of free locks. The servers do not
    * tell which program has created them.

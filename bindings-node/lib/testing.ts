@@ -4,6 +4,7 @@ import { clearInterval, setInterval } from 'node:timers'
 
 import native from '../native.cjs'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import { postponeAborts } from './guard.js'
 
 /** The options of {@link MemoryServer.start}. */
@@ -11,7 +12,7 @@ export interface MemoryServerOptions {
   /** The port to listen on. Default: a free one. */
   port?: number | undefined
   /** The tick in milliseconds. The shortest session timeout is two ticks. Default: 250. */
-  tickTime?: number | undefined
+  tickTime?: Duration | undefined
 }
 
 /**

@@ -2,6 +2,7 @@
 
 import type { WindowCounter as NativeWindowCounter } from '../native.cjs'
 import * as check from './arguments.js'
+import type { Duration } from './duration.js'
 import { call } from './op.js'
 import { type CallOptions, callOptions } from './options.js'
 import { bindToThread } from './thread.js'
@@ -12,7 +13,7 @@ import { bindToThread } from './thread.js'
  */
 export interface WindowCounterOptions {
   /** The length of the window in milliseconds. Default 60 000. */
-  window?: number | undefined
+  window?: Duration | undefined
   /**
    * The number of parts of the window in which events are forgotten. More buckets are more exact, and more to write with
    * each add: 60 are cheap, 10 000 are not. Default 60.
