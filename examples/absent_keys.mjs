@@ -20,7 +20,11 @@ async function findUser(id) {
 
 const client = await connect(process.env.ZKCOORD_HOSTS ?? 'localhost:2181')
 try {
-  const users = client.missGuard('/examples/absent-users', { threshold: 2, window: Temporal.Duration.from({ minutes: 1 }), hold: Temporal.Duration.from({ seconds: 30 }) })
+  const users = client.missGuard('/examples/absent-users', {
+    threshold: 2,
+    window: Temporal.Duration.from({ minutes: 1 }),
+    hold: Temporal.Duration.from({ seconds: 30 }),
+  })
   const id = randomUUID()
 
   // A program with a cache asks it first. Its loader asks it again, and fills it before it returns.

@@ -20,12 +20,16 @@ const stock = client.counter('/examples/stock', { min: 0 })
 await stock.set(10)
 const left = await stock.decrement()
 const id = await client.counter('/examples/request-ids').block(1000).take()
-const failed = await client.windowCounter('/examples/failures', { window: Temporal.Duration.from({ minutes: 1 }) }).add()
+const failed = await client
+  .windowCounter('/examples/failures', { window: Temporal.Duration.from({ minutes: 1 }) })
+  .add()
 console.log(`${left} left, request ${id}, ${failed} failed`)
 client.stripedCounter('/examples/served').add(1)
 
 // A rate limit
-const decision = await client.rateLimiter('/examples/requests', { permits: 100, per: Temporal.Duration.from({ seconds: 1 }) }).check({ timeout })
+const decision = await client
+  .rateLimiter('/examples/requests', { permits: 100, per: Temporal.Duration.from({ seconds: 1 }) })
+  .check({ timeout })
 console.log(decision.allowed ? 'allowed' : `retry in ${decision.retryAfter} ms`)
 
 // A group

@@ -83,7 +83,8 @@ export function milliseconds(argument: string, value: Duration | undefined): num
  */
 export function duration(key: string, value: Duration | undefined): number {
   if (typeof value !== 'number') {
-    if (!isTemporalDuration(value)) throw badNumber(key, value, 'must be a number of milliseconds or a Temporal.Duration')
+    if (!isTemporalDuration(value))
+      throw badNumber(key, value, 'must be a number of milliseconds or a Temporal.Duration')
     if (value.years === 0 && value.months === 0) return duration(key, totalMilliseconds(value))
     throw invalid(key.replace(/.*\./, ''), String(value), 'must have no months or years, whose lengths vary', 'range')
   }

@@ -20,7 +20,10 @@ WAITS: dict[str, tuple[Callable[[Client], Callable[..., Any]], str | None]] = {
     "multi": (lambda client: client.multi_mutex(["/x", "/y"]).acquire, "/x"),
     "semaphore": (lambda client: client.semaphore("/x", 1).acquire, "/x/locks"),
     "limiter": (lambda client: client.rate_limiter("/x", permits=1, per=3600).acquire, None),
-    "reserve": (lambda client: lambda **it: client.rate_limiter("/x", permits=1, per=3600).reserve(1, **it), None),
+    "reserve": (
+        lambda client: lambda **it: client.rate_limiter("/x", permits=1, per=3600).reserve(1, **it),
+        None,
+    ),
     "job": (lambda client: client.once("/x").begin, "/x/lock"),
 }
 
@@ -36,7 +39,9 @@ class Watched(threading.Event):
 
 
 @pytest.mark.parametrize("kind", WAITS)
-def test_an_event_ends_a_wait_and_the_call_leaves_the_queue(sandbox: Sandbox, client: Client, kind: str) -> None:
+def test_an_event_ends_a_wait_and_the_call_leaves_the_queue(
+    sandbox: Sandbox, client: Client, kind: str
+) -> None:
     take, queue = WAITS[kind]
     held, cancel = take(client)(), Watched()
     before = len(sandbox.children(queue)) if queue else 0
@@ -74,7 +79,9 @@ def test_what_is_granted_after_the_event_is_given_back(sandbox: Sandbox, client:
     sandbox.await_children("/m", 0)
     job, ran = client.once("/job", attempts=1), []
     with pytest.raises(zkcoord.Cancelled):
-        job.run(lambda: ran.append(1), cancel=SetAtTheGrant(lambda: "record.history" in sandbox.children("/job")))
+        job.run(
+            lambda: ran.append(1), cancel=SetAtTheGrant(lambda: "record.history" in sandbox.children("/job"))
+        )
     job.run(lambda: ran.append(2), timeout=TIMEOUT)
     assert ran == [2], "the cancelled call has used no attempt"
 
@@ -96,7 +103,11 @@ def test_a_leader_that_leaves_stops_waiting_and_has_not_failed(sandbox: Sandbox,
 
 @pytest.mark.parametrize("library", ["gevent", "eventlet"])
 def test_a_greenlet_is_cancelled_by_another(sandbox: Sandbox, client: Client, library: str) -> None:
-    patch = "import gevent.monkey; gevent.monkey.patch_all()" if library == "gevent" else "eventlet.monkey_patch()"
+    patch = (
+        "import gevent.monkey; gevent.monkey.patch_all()"
+        if library == "gevent"
+        else "eventlet.monkey_patch()"
+    )
     program = f"""
 import warnings; warnings.simplefilter("ignore")
 import {library}; {patch}

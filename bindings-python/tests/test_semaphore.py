@@ -54,7 +54,9 @@ def test_holders_and_waiters_are_listed_and_a_larger_number_waits_behind_them(
         pass
 
 
-def test_another_number_is_warned_of_once(sandbox: Sandbox, client: Client, caplog: pytest.LogCaptureFixture) -> None:
+def test_another_number_is_warned_of_once(
+    sandbox: Sandbox, client: Client, caplog: pytest.LogCaptureFixture
+) -> None:
     with sandbox.client().semaphore("/s", 1):
         waiter = Background(lambda: sandbox.client().semaphore("/s", 1).acquire().release())
         sandbox.await_children("/s/locks", 1)

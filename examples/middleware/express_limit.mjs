@@ -27,7 +27,11 @@ const app = express()
 app.set('trust proxy', (address, hop) => hop === 0 && PROXIES.includes(address))
 async function limit(request, response, next) {
   const path = keyPath('/limits/api', `ip-${caller(request.ip)}`)
-  const limiter = client.rateLimiter(path, { permits: 10, per: Temporal.Duration.from({ minutes: 1 }), onUnreachable: 'allow' })
+  const limiter = client.rateLimiter(path, {
+    permits: 10,
+    per: Temporal.Duration.from({ minutes: 1 }),
+    onUnreachable: 'allow',
+  })
   const decision = await limiter.check({ timeout: 2_000 })
   response.set(decision.headers())
   if (decision.allowed) return next()

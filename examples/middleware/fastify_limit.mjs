@@ -26,7 +26,11 @@ function caller(ip = '') {
 const app = fastify({ trustProxy: (address, hop) => hop === 0 && PROXIES.includes(address) })
 app.addHook('onRequest', async (request, reply) => {
   const path = keyPath('/limits/api', `ip-${caller(request.ip)}`)
-  const limiter = client.rateLimiter(path, { permits: 10, per: Temporal.Duration.from({ minutes: 1 }), onUnreachable: 'allow' })
+  const limiter = client.rateLimiter(path, {
+    permits: 10,
+    per: Temporal.Duration.from({ minutes: 1 }),
+    onUnreachable: 'allow',
+  })
   const decision = await limiter.check({ timeout: 2_000 })
   // Unlike reply.headers(), this also covers a route that writes to reply.raw, such as an event stream.
   for (const [name, value] of Object.entries(decision.headers())) reply.raw.setHeader(name, value)

@@ -50,7 +50,11 @@ export async function pay(shop, order) {
 /** Takes one of the user's permits. */
 async function isAllowed(shop, user) {
   const path = keyPath('/limits', `user-${user}`)
-  const limiter = shop.client.rateLimiter(path, { permits: 5, per: Temporal.Duration.from({ minutes: 1 }), onUnreachable: 'allow' })
+  const limiter = shop.client.rateLimiter(path, {
+    permits: 5,
+    per: Temporal.Duration.from({ minutes: 1 }),
+    onUnreachable: 'allow',
+  })
   return (await limiter.check({ timeout: shop.timeout })).allowed
 }
 
@@ -75,7 +79,10 @@ function createApp(shop) {
 export async function start(shop, port) {
   const server = createApp(shop).listen(port, '127.0.0.1')
   await once(server, 'listening')
-  const job = shop.client.once('/jobs/report', { schedule: shop.schedule, maxDelay: Temporal.Duration.from({ hours: 1 }) })
+  const job = shop.client.once('/jobs/report', {
+    schedule: shop.schedule,
+    maxDelay: Temporal.Duration.from({ hours: 1 }),
+  })
   const serving = job.serve(() => shop.sql(REPORT), { onError: console.error })
   async function stop() {
     await once(server.close(), 'close')

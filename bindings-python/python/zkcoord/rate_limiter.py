@@ -42,7 +42,9 @@ class RateLimiter(RateLimiterOperations):
             return "429 Too Many Requests"
     """
 
-    def acquire(self, permits: int = 1, timeout: float | timedelta | None = None, *, cancel: Event | None = None) -> None:
+    def acquire(
+        self, permits: int = 1, timeout: float | timedelta | None = None, *, cancel: Event | None = None
+    ) -> None:
         """Waits until ``permits`` may be used, all at once. They are used up and need not be released.
 
         A call that cannot succeed in time raises as soon as that is known, often at once. The error's ``retry_after``
@@ -56,7 +58,9 @@ class RateLimiter(RateLimiterOperations):
         """
         wait(self._acquire(permits, timeout), cancel)
 
-    def reserve(self, permits: int, timeout: float | timedelta | None = None, *, cancel: Event | None = None) -> PermitReservation:
+    def reserve(
+        self, permits: int, timeout: float | timedelta | None = None, *, cancel: Event | None = None
+    ) -> PermitReservation:
         """Waits as :meth:`acquire` does, and returns the permits as an estimate that can be settled later.
 
         Unlike :meth:`acquire`, it can be overtaken by other clients while it waits.

@@ -98,35 +98,17 @@ def inject(fault, servers, clients, start):
 
 
 def check(histories, final, peer_adds):
-    calls = [
-        line.split()
-        for history in histories
-        for line in history.read_text().splitlines()
-    ]
-    adds = sorted(
-        (int(call[1]), float(call[0]), float(call[2]))
-        for call in calls
-        if len(call) == 3
-    )
+    calls = [line.split() for history in histories for line in history.read_text().splitlines()]
+    adds = sorted((int(call[1]), float(call[0]), float(call[2])) for call in calls if len(call) == 3)
     for (value, *_), (later, *_) in pairwise(adds):
-        assert value // UNIT < later // UNIT and value % UNIT <= later % UNIT, (
-            f"{value:#x}, then {later:#x}"
-        )
+        assert value // UNIT < later // UNIT and value % UNIT <= later % UNIT, f"{value:#x}, then {later:#x}"
     latest_start = 0
     for value, began, ended in adds:
         latest_start = max(latest_start, began)
-        assert ended >= latest_start, (
-            f"{value:#x} was returned before a smaller value was requested"
-        )
-    assert len(calls) - len(adds) <= FAULTS.count("kill a client"), (
-        "only killed clients have no answer"
-    )
-    assert len(adds) <= final // UNIT <= len(calls), (
-        f"{final // UNIT} after {len(adds)} adds"
-    )
-    assert 0 < peer_adds <= final % UNIT, (
-        f"{final % UNIT} after {peer_adds} adds of the peer"
-    )
+        assert ended >= latest_start, f"{value:#x} was returned before a smaller value was requested"
+    assert len(calls) - len(adds) <= FAULTS.count("kill a client"), "only killed clients have no answer"
+    assert len(adds) <= final // UNIT <= len(calls), f"{final // UNIT} after {len(adds)} adds"
+    assert 0 < peer_adds <= final % UNIT, f"{final % UNIT} after {peer_adds} adds of the peer"
     return len(adds)
 
 
@@ -157,9 +139,7 @@ def run(release, peer, kind, counter_format):
         )
         pool, is_done = stack.enter_context(ThreadPoolExecutor()), Event()
         stack.callback(is_done.set)
-        peer_adds = pool.submit(
-            count_with_peer, [*peer_command(peer, folder), servers.hosts], kind, is_done
-        )
+        peer_adds = pool.submit(count_with_peer, [*peer_command(peer, folder), servers.hosts], kind, is_done)
         for fault in FAULTS:
             time.sleep(3)
             inject(fault, servers, new, start)
@@ -171,9 +151,7 @@ def run(release, peer, kind, counter_format):
         with zkcoord.connect(servers.hosts) as client:
             final = client.counter("/stock", format=counter_format).versioned()
         adds = check(histories, final.value, peer_adds.result())
-        assert all(history.stat().st_size for history in histories[:OLD_CLIENTS]), (
-            "the release made no add"
-        )
+        assert all(history.stat().st_size for history in histories[:OLD_CLIENTS]), "the release made no add"
         assert final.version < adds, "no write has served several clients"
         print(
             f"{adds} adds and {peer_adds.result()} of {peer} in {final.version} writes, through {len(FAULTS)} faults"

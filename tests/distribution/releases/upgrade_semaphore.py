@@ -33,7 +33,10 @@ def work(name: str, path: str, folder: Path, permits: int) -> None:
         semaphore = client.semaphore(path, permits=permits)
         print("ok", flush=True)
         while sys.stdin.buffer.read() is None:
-            files = [folder / "readers" / str(uuid.uuid4()) for _ in range(min(permits, random.choice([1, 1, 2, 3])))]
+            files = [
+                folder / "readers" / str(uuid.uuid4())
+                for _ in range(min(permits, random.choice([1, 1, 2, 3])))
+            ]
             if random.random() < 0.2:
                 guard = semaphore.try_acquire(permits=len(files), timeout=TIMEOUT)
             else:
@@ -70,7 +73,10 @@ def compete(release: str, stack: ExitStack) -> None:
     java = ["java", "-XX:TieredStopAtLevel=1", "-cp", jars, f"{ROOT}/tests/peers/java/CuratorPeer.java"]
     curators = [start(stack, [*java, os.environ["ZKCOORD_HOSTS"]]) for _ in range(2)]
     builds = [("release", release)] * 2 + [("build", str(Path(zkcoord.__file__).parents[1]))] * 5
-    workers = [start(stack, [sys.executable, __file__, name, path, str(folder), str(PERMITS)], at) for name, at in builds]
+    workers = [
+        start(stack, [sys.executable, __file__, name, path, str(folder), str(PERMITS)], at)
+        for name, at in builds
+    ]
     for curator in curators:
         print(f"contend semaphore {path} {ROUNDS} {folder} {PERMITS}", file=curator.stdin, flush=True)
     for curator in curators:
@@ -93,7 +99,9 @@ def deploy(release: str, stack: ExitStack) -> None:
     (folder / "readers").mkdir()
     (journal := folder / "journal").touch()
 
-    def worker(name: str, permits: int, packages: str = str(Path(zkcoord.__file__).parents[1])) -> subprocess.Popen[str]:
+    def worker(
+        name: str, permits: int, packages: str = str(Path(zkcoord.__file__).parents[1])
+    ) -> subprocess.Popen[str]:
         return start(stack, [sys.executable, __file__, name, path, str(folder), str(permits)], packages)
 
     def most_permits_once_all_are_served() -> int:

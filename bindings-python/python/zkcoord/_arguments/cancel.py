@@ -18,7 +18,9 @@ class Event(Protocol):
         """Returns ``True`` once the wait is to end."""
 
 
-def wait(operation: _zkcoord.Op[_T], cancel: Event | None, give_back: Callable[[_T], object] | None = None) -> _T:
+def wait(
+    operation: _zkcoord.Op[_T], cancel: Event | None, give_back: Callable[[_T], object] | None = None
+) -> _T:
     """Waits for an operation, and raises ``Cancelled`` if ``cancel`` is set before it has returned.
 
     A result that comes too late is passed to ``give_back``, or else dropped, which releases a lock.
@@ -26,7 +28,9 @@ def wait(operation: _zkcoord.Op[_T], cancel: Event | None, give_back: Callable[[
     if cancel is None:
         return operation.wait()
     if not callable(getattr(cancel, "is_set", None)):
-        raise _arguments.invalid("cancel", cancel, "must be an event, such as guard.lost or a threading.Event")
+        raise _arguments.invalid(
+            "cancel", cancel, "must be an event, such as guard.lost or a threading.Event"
+        )
     if not cancel.is_set():
         result = operation.wait(cancel.is_set)
         if not cancel.is_set():

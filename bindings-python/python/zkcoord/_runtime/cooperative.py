@@ -45,7 +45,12 @@ class Dispatcher:
         self._is_calling = False
         self._watch()
 
-    def wait(self, operation: _zkcoord.Op[_T], is_cancelled: Callable[[], bool] | None, *ignored: type[BaseException]) -> _T:
+    def wait(
+        self,
+        operation: _zkcoord.Op[_T],
+        is_cancelled: Callable[[], bool] | None,
+        *ignored: type[BaseException],
+    ) -> _T:
         """Runs the operation and returns its result, while other greenlets run.
 
         It is cancelled once ``is_cancelled`` returns ``True``. The ``ignored`` exceptions do not end the wait.
