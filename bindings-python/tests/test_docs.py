@@ -88,6 +88,41 @@ def test_the_quoted_upsert_refuses_a_late_write(sandbox: Sandbox) -> None:
     assert _run(sandbox, program).communicate(timeout=TIMEOUT) == ("refused a late write\nfinal\n", "")
 
 
+def test_the_quoted_fence_refuses_a_late_reader_and_a_late_writer(sandbox: Sandbox) -> None:
+    program = (ROOT / "examples/fencing/sql_read_write.py").read_text()
+    assert any(block in program for block in blocks("lost-locks"))
+    printed = _run(sandbox, program).communicate(timeout=TIMEOUT)
+    assert printed == ("refused a late reader\nrefused a late writer\n[3, 4]\n", "")
+
+
+def test_the_fence_of_a_read_write_lock_refuses_only_excluded_holders(sandbox: Sandbox) -> None:
+    names: dict[str, Any] = {}
+    exec(next(block for block in blocks("lost-locks") if "READER_FENCE" in block), names)
+    lock, other = (sandbox.client().rw_lock("/table") for _ in range(2))
+    with closing(sqlite3.connect(":memory:")) as db:
+        db.execute("CREATE TABLE rw_fences (name PRIMARY KEY, writer, largest)")
+
+        def passes(side: str, guard: zkcoord.Guard) -> bool:
+            return db.execute(names[f"{side}_FENCE"], {"name": "table", "token": guard.token}).rowcount == 1
+
+        with lock.write.acquire(TIMEOUT) as first:
+            assert passes("WRITER", first)
+        with lock.write.acquire(TIMEOUT) as second:
+            assert passes("WRITER", second)
+            assert not passes("WRITER", first)
+            downgraded = lock.read.acquire(TIMEOUT)
+            assert passes("READER", downgraded)
+            assert passes("WRITER", second)
+        with downgraded, other.read.acquire(TIMEOUT) as later:
+            assert passes("READER", later)
+            assert passes("READER", downgraded)
+        # The earlier reader wrote last, and must not have lowered the largest token.
+        assert not passes("WRITER", second)
+        with other.write.acquire(TIMEOUT) as third:
+            assert passes("WRITER", third)
+            assert not passes("READER", later)
+
+
 @pytest.mark.unix("signals")
 def test_the_served_job_finishes_after_sigterm(sandbox: Sandbox, client: Client) -> None:
     start = "import os, zkcoord\nclient = zkcoord.connect('localhost:2181')\n"
