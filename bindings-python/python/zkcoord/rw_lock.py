@@ -20,6 +20,10 @@ class RwLock(RwLockSides[Mutex]):
     released. After that it waits behind a writer, so that overlapping reads cannot starve one. If the thread still has
     a read guard after a session timeout, the reader joins it with a warning, and waits twice as long the next time.
 
+    Readers have different fencing tokens at the same time. If they write too, let the receiver keep two numbers: a
+    reader needs at least the last writer's token, and a writer at least the largest of all. docs/lost-locks.md has
+    the SQL.
+
     On the same path it works with Curator's ``InterProcessReadWriteLock`` or, with ``scheme="kazoo"``, with kazoo's
     ``ReadLock`` and ``WriteLock``.
 
