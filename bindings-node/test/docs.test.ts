@@ -151,7 +151,7 @@ for (const [guide, printed] of Object.entries(GUIDES)) {
       const client = await connect(process.env.ZKCOORD_HOSTS)
       const callApi = () => console.log('call')
       const complete = () => (console.log('complete'), 950)
-      const write = (token) => { console.log(token > 0n && 'write'); process.emit('SIGTERM') } // ends a served job
+      const write = (token) => { console.log((token instanceof Temporal.PlainDate || token > 0n) && 'write'); process.emit('SIGTERM') } // ends a served job
       const writeReport = write
       const routeTo = (target) => { console.log('route', target); process.exit() } // ends a watch`
     const code = [prologue, ...blocks(guide).map((snippet) => `{\n${snippet}}`)].join('\n')
@@ -201,10 +201,11 @@ scenario('the snippets between the programs', async ({ hosts }) => {
     import { connect } from 'zkcoord'
     const client = await connect(process.env.ZKCOORD_HOSTS)
     const writeReport = (token) => console.log('report', token > 0n)
+    const write = writeReport
     const schedule = (token) => console.log('leading', token > 0n)`
   const code = [prologue, ...snippets.map((snippet) => `{\n${snippet}}`), `await client.close()`].join('\n')
   assert.deepEqual(
     await run(write('snippets.mjs', code), hosts).ended,
-    prints('report true\nreport true\nleading true\n'),
+    prints('report true\nreport true\nreport true\nleading true\n'),
   )
 })

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 
 import { AcquireTimeoutError, InvalidArgumentError } from 'zkcoord'
 
-import { blocks, find } from './page.js'
+import { blocks } from './page.js'
 import { scenario } from './support.js'
 
 const { from } = Temporal.Duration
@@ -41,7 +41,7 @@ scenario('durations without a fixed length are refused', async ({ client }) => {
 })
 
 scenario('the job of the manual leaves no day out', async ({ client, observer, chroot }) => {
-  const recipe = find(blocks('once'), 'lastSuccessDue')
+  const recipe = blocks('once').find((block) => block.includes('lastSuccessDue'))!
   const own = await client()
   const days: string[] = []
   let failures = 0

@@ -32,6 +32,7 @@ def _is_program(block: str) -> bool:
 PROGRAMS = list(filter(_is_program, blocks("python")))
 SERVED_JOB = blocks("once")[0]
 (SERVICE,) = (block for block in blocks("python") if "handle_requests" in block)
+(MISSED_RUNS,) = (block for block in blocks("once") if "last_success_due" in block)
 # The other pages have tests of their own.
 PAGES = [
     page.stem
@@ -44,7 +45,7 @@ SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
     for page in PAGES
     for block in blocks(page)
-    if not _is_program(block) and block not in (SERVED_JOB, SERVICE)
+    if not _is_program(block) and block not in (SERVED_JOB, SERVICE, MISSED_RUNS)
 ]
 
 
@@ -391,7 +392,7 @@ def test_the_tests_of_the_web_shop_pass() -> None:
 def test_the_daily_job_leaves_no_day_out_after_downtime_and_a_failure(
     client: Client, caplog: pytest.LogCaptureFixture
 ) -> None:
-    recipe, days = noted(next(block for block in blocks("once") if "last_success_due" in block)), []
+    recipe, days = noted(MISSED_RUNS), []
 
     def compact(day: date) -> None:
         days.append(day)

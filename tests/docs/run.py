@@ -56,7 +56,7 @@ def program(example: Example, expected: dict[str, Any], hosts: str) -> str:
     return template.replace("// DEFINITIONS", definitions).replace("// STATEMENTS", statements)
 
 
-def compiler(language: str, source: Path) -> list[str]:
+def compiler(language: str, source: Path, standard: str) -> list[str]:
     """Returns the command that compiles a program against the debug build."""
     if language == "rust":
         messages = map(json.loads, (BUILT / "artifacts.json").read_text().splitlines())
@@ -76,7 +76,7 @@ def compiler(language: str, source: Path) -> list[str]:
             *(["--test"] if RUST_TEST in source.read_text() else []),
             str(source),
         ]
-    start = ["gcc", "-std=c11"] if language == "c" else ["g++", "-std=c++17"]
+    start = ["gcc", "-std=c11"] if language == "c" else ["g++", f"-std={standard}"]
     warnings = ["-Wall", "-Wextra", "-Wconversion", "-Wpedantic", "-Werror"]
     library = [f"-L{BUILT}", f"-Wl,-rpath,{BUILT}", "-lzkcoord", "-pthread"]
     return [*start, *warnings, f"-I{ROOT}/include", str(source), *library]
@@ -92,7 +92,8 @@ def failure(example: Example) -> str | None:
     binary = TARGET / "docs" / example.language / re.sub(r"\W", "_", f"{example.file}_{example.line}")
     source = binary.with_suffix(f".{SUFFIXES[example.language]}")
     source.write_text(program(example, expected, hosts))
-    if subprocess.run(["nice", *compiler(example.language, source), "-o", binary]).returncode:
+    command = compiler(example.language, source, expected.get("standard", "c++17"))
+    if subprocess.run(["nice", *command, "-o", binary]).returncode:
         return "it does not compile"
     environment = os.environ | {"ZKCOORD_HOSTS": hosts}
     ran = subprocess.run(
