@@ -139,7 +139,7 @@ const GUIDES = {
   once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
   '../examples/paid_api/README': /^(complete\n){2}$/,
   '../examples/plans/README': /^2\n$/,
-  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\n$/s,
+  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\n(call\n){3}$/s,
   values: /^db-1:5432\nroute db-1:5432\n$/,
 }
 

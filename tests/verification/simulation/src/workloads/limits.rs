@@ -1,4 +1,4 @@
-//! The limits of a rate limiter that may be in force (docs/rate-limits.md, "Changing a limit").
+//! The limits of a rate limiter that may be in force (docs/rate-limits-reference.md, "Several limits on one path").
 
 use zkcoord_memory_server::ensemble::Millis;
 
