@@ -136,7 +136,7 @@ const GUIDES = {
   inspect: /^(write\n){20}[\d.]+ [\d.]+ [\d.]+\n[\d.e-]+\n$/,
   locks: /^(write\n){6}$/,
   'lost-locks': /^(write\n){3}$/,
-  once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
+  once: /^(write\n){7}\S+Z \S+Z (true|false) false false\n$/,
   '../examples/paid_api/README': /^(complete\n){2}$/,
   '../examples/plans/README': /^2\n$/,
   'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\n(call\n){3}$/s,
@@ -153,6 +153,7 @@ for (const [guide, printed] of Object.entries(GUIDES)) {
       const complete = () => (console.log('complete'), 950)
       const write = (token) => { console.log((token instanceof Temporal.PlainDate || token > 0n) && 'write'); process.emit('SIGTERM') } // ends a served job
       const writeReport = write
+      const migrate = (guard) => write(guard.token)
       const routeTo = (target) => { console.log('route', target); process.exit() } // ends a watch`
     const code = [prologue, ...blocks(guide).map((snippet) => `{\n${snippet}}`)].join('\n')
     const ended = await run(patient(`guide-${guide.replaceAll('/', '-')}`, code), hosts).ended

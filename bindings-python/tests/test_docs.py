@@ -272,6 +272,7 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
         "complete": lambda prompt: 950,
         "asyncio": asyncio,
         "hosts": sandbox.hosts,
+        "migrate": lambda: None,
         "process_orders": lambda shard, fence: names["shards"].leave(),
         "query": lambda key: None,
         "pytest": pytest,
@@ -293,7 +294,7 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
     asyncio.run(run(code))
 
 
-@pytest.mark.parametrize("page", ["cli", "operations", "runbook"])
+@pytest.mark.parametrize("page", ["cli", "once", "operations", "runbook"])
 @pytest.mark.unix("a shell")
 def test_the_commands_run(sandbox: Sandbox, client: Client, page: str, tmp_path: Path) -> None:
     client.once("/jobs/report").run(lambda: None, TIMEOUT)  # the job that the runbook pauses

@@ -1,4 +1,4 @@
-// Ends a job's run in every way in every language, and compares its status with the table of docs/once.md.
+// Ends a job's run in every way in every language, and compares its status with the table of docs/once-reference.md.
 //
 // A program (`endings/main*`) gets the server's address, a path, a method (`run`, `serve` or `begin`) and an end, and prints
 // `called` when it has the turn. It causes `success`, `error`, `close`, `cancel` and `withdraw` itself. The test causes `kill`,
@@ -33,7 +33,7 @@ const programs = {
   node: { command: [process.execPath, here('endings/main.mjs')], ends: [...COMMON, 'cancel'] },
 }
 // The core's tests cover the exception for paused jobs.
-const manual = readFileSync(here('../../docs/once.md'), 'utf8')
+const manual = readFileSync(here('../../docs/once-reference.md'), 'utf8')
   .replace(', unless the job is paused |', ' |')
   .split('\n')
 
