@@ -116,6 +116,8 @@ scenario('the worker of shards, and its checkpoints', async ({ hosts }) => {
   assert.deepEqual(ended, prints(positions.map((_, batch) => `${10 * batch}\n`).join('')))
 })
 
+const [leader, serverWithJob, lockingProgram, usingGuard] = blocks('shutdown')
+
 scenario('the leader stops at SIGTERM', async ({ hosts }) => {
   const code = `
     import { setTimeout as sleep } from 'node:timers/promises'
@@ -125,8 +127,54 @@ scenario('the leader stops at SIGTERM', async ({ hosts }) => {
       process.emit('SIGTERM')
       await sleep(60_000, null, { signal }).catch(() => console.log('stopped'))
     }
-    ${blocks('shutdown').join('')}`
+    ${leader}`
   assert.deepEqual(await run(write('shutdown.mjs', code), hosts).ended, prints('stopped\n'))
+})
+
+scenario('the server and its job finish after SIGTERM', async ({ hosts, client }) => {
+  const code = `
+    import { createServer } from 'node:http'
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { connect } from 'zkcoord'
+    const hosts = process.env.ZKCOORD_HOSTS
+    const server = createServer().listen(0, '127.0.0.1')
+    async function writeReport() {
+      process.emit('SIGTERM')
+      console.log(await sleep(200, 'written'))
+    }
+    ${serverWithJob}`
+  assert.deepEqual(await run(patient('stopped-server', code), hosts).ended, prints('written\n'))
+  assert((await (await client()).once('/jobs/report').status()).lastSuccess)
+})
+
+for (const state of ['holds', 'waits for']) {
+  scenario(`the program that ${state} a lock exits quietly at SIGTERM`, async ({ hosts, client, children }) => {
+    const other = state === 'holds' ? null : await (await client()).mutex('/locks/report').acquire()
+    const code = `
+      import { setTimeout as sleep } from 'node:timers/promises'
+      import { connect } from 'zkcoord'
+      const hosts = process.env.ZKCOORD_HOSTS
+      const writeReport = (_token, options) => sleep(60_000, null, options)
+      process.on('newListener', (event) => event === 'SIGTERM' && setTimeout(() => process.emit(event), 500).unref())
+      ${lockingProgram}`
+    assert.deepEqual(await run(patient(`stopped-${state[0]}`, code), hosts).ended, prints(''))
+    assert.equal((await children('/locks/report')).length, other ? 1 : 0)
+  })
+}
+
+scenario('a guard under `await using` keeps its lock through a close', async ({ hosts }) => {
+  const code = `
+    import { connect } from 'zkcoord'
+    const [client, other] = await Promise.all([0, 1].map(() => connect(process.env.ZKCOORD_HOSTS)))
+    async function writeReport() {
+      await client.close()
+      console.log(await other.mutex('/locks/report').tryAcquire())
+    }
+    {
+      ${usingGuard}
+    }
+    await other.mutex('/locks/report').run(() => console.log('free'))`
+  assert.deepEqual(await run(patient('using', code), hosts).ended, prints('null\nfree\n'))
 })
 
 // What the snippets of each guide print, one after the other.

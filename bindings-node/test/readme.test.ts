@@ -1,7 +1,6 @@
 // Runs the JavaScript of the main README.
 
 import assert from 'node:assert/strict'
-import { readFileSync } from 'node:fs'
 
 import { blocks, prints, run, write } from './page.js'
 import { scenario, unix } from './support.js'
@@ -17,11 +16,10 @@ scenario('the program of the README', async ({ hosts, client }) => {
 })
 
 unix(scenario)("that program stops cleanly with the manual's handler", async ({ hosts, children }) => {
-  const manual = readFileSync(new URL('../../docs/shutdown.md', import.meta.url), 'utf8')
-  const handler = /`(client\.close\(\).*?)`/.exec(manual)![1]
+  const [handler] = /^let isStopping.*?^\}\)$/ms.exec(blocks('shutdown').join(''))!
   const prologue = `
     import { setTimeout as sleep } from 'node:timers/promises'
-    process.once('SIGTERM', () => ${handler})
+    ${handler}
     async function writeReport(token, options) {
       process.kill(process.pid)
       await sleep(300, undefined, options)

@@ -10,6 +10,7 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import textwrap
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
@@ -33,6 +34,8 @@ PROGRAMS = list(filter(_is_program, blocks("python")))
 SERVED_JOB = blocks("once")[0]
 (SERVICE,) = (block for block in blocks("python") if "handle_requests" in block)
 (MISSED_RUNS,) = (block for block in blocks("once") if "last_success_due" in block)
+LEADER, ASYNC_LEADER, LOCKING_PROGRAM, WORKER = blocks("shutdown")
+SERVICE_SCRIPT, BATCH_SCRIPT = (block for block in blocks("cli", "sh") if block.startswith("#!"))
 # The other pages have tests of their own.
 PAGES = [
     page.stem
@@ -138,10 +141,84 @@ def test_the_served_job_finishes_after_sigterm(sandbox: Sandbox, client: Client)
 @pytest.mark.unix("signals")
 def test_the_leader_stops_at_sigterm(sandbox: Sandbox) -> None:
     lead = "def lead(guard):\n    os.kill(os.getpid(), signal.SIGTERM)\n    print(guard.lost.wait())\n"
-    (service,) = blocks("shutdown")
-    running = sandbox.run_python(lead + noted(service))
+    running = sandbox.run_python(lead + noted(LEADER))
     assert running.communicate(timeout=TIMEOUT) == ("True\n", "")
     assert running.returncode == 0
+
+
+@pytest.mark.unix("signals")
+def test_the_leader_in_asyncio_stops_at_sigterm(sandbox: Sandbox) -> None:
+    start = "import asyncio\nfrom zkcoord import aio\n"
+    lead = "async def lead(guard):\n    os.kill(os.getpid(), signal.SIGTERM)\n    print(await guard.lost.wait())\n"
+    main = f"async def main():\n{textwrap.indent(noted(ASYNC_LEADER), '    ')}asyncio.run(main())"
+    running = sandbox.run_python(start + lead + main)
+    assert running.communicate(timeout=TIMEOUT) == ("True\n", "")
+    assert running.returncode == 0
+
+
+@pytest.mark.unix("signals")
+def test_the_program_with_a_lock_frees_it_at_sigterm(sandbox: Sandbox) -> None:
+    write = "def write_report(fence):\n    os.kill(os.getpid(), signal.SIGTERM)\n    time.sleep(60)\n"
+    running = sandbox.run_python(write + noted(LOCKING_PROGRAM))
+    assert running.communicate(timeout=TIMEOUT) == ("", "")
+    assert (running.returncode, sandbox.children("/locks/report")) == (0, [])
+
+
+def test_the_worker_keeps_its_lock_through_a_close(sandbox: Sandbox, client: Client) -> None:
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    def write_report(fence: int) -> None:
+        has_begun.set()
+        may_end.wait(TIMEOUT)
+
+    with ThreadPoolExecutor() as pool:
+        with zkcoord.connect(sandbox.hosts, grace_period=0.1) as closed:
+            exec(noted(WORKER), {"client": closed, "pool": pool, "write_report": write_report})
+            assert has_begun.wait(TIMEOUT)
+        assert client.mutex("/locks/report").try_acquire() is None
+        may_end.set()
+    sandbox.await_children("/locks/report", 0)
+
+
+def _stopped(sandbox: Sandbox, folder: Path, script: str, **programs: str) -> tuple[int, str]:
+    """Runs a script under a lock, sends SIGTERM after its first line of output, and returns its exit code and the rest."""
+    scripts = {name.replace("_", "-"): f"#!/bin/sh\n{code}\n" for name, code in programs.items()}
+    for name, code in {"script": noted(script), **scripts}.items():
+        (folder / name).write_text(code)
+        (folder / name).chmod(0o755)
+    (folder / "temporary").mkdir()
+    running = sandbox.reaped(
+        subprocess.Popen(
+            [sys.executable, "-m", "zkcoord", "lock", "/locks/script", "--", "./script"],
+            cwd=folder,
+            env={**os.environ, "ZKCOORD_HOSTS": sandbox.hosts, "TMPDIR": str(folder / "temporary")},
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+    )
+    assert running.stdout.readline() == "started\n"
+    running.terminate()
+    printed, _ = running.communicate(timeout=TIMEOUT)
+    return running.returncode, printed
+
+
+# A step that reports each SIGTERM, and ends a moment after the first.
+STEP = """trap 'echo signalled; stop=yes' TERM
+echo started
+until [ "$stop" ]; do sleep 0.1 || :; done
+sleep 0.3 || :"""
+
+
+@pytest.mark.unix("a shell")
+def test_the_service_of_a_script_gets_one_signal(sandbox: Sandbox, tmp_path: Path) -> None:
+    assert _stopped(sandbox, tmp_path, SERVICE_SCRIPT, migrate="", serve=STEP) == (0, "signalled\n")
+
+
+@pytest.mark.unix("a shell")
+def test_a_stopped_script_skips_its_next_step_and_cleans_up(sandbox: Sandbox, tmp_path: Path) -> None:
+    ended = _stopped(sandbox, tmp_path, BATCH_SCRIPT, export_rows=STEP, publish="echo published")
+    assert ended == (143, "signalled\n")
+    assert list((tmp_path / "temporary").iterdir()) == []
 
 
 def test_the_service_runs_its_job_beside_its_requests(sandbox: Sandbox, client: Client) -> None:
@@ -301,7 +378,8 @@ def test_the_commands_run(sandbox: Sandbox, client: Client, page: str, tmp_path:
     report = tmp_path / "make-report"
     report.write_text("#!/bin/sh\n")
     report.chmod(0o755)
-    script = "".join(map(noted, blocks(page, "sh"))).replace("zk1:2181,zk2:2181,zk3:2181", sandbox.hosts)
+    commands = (noted(block) for block in blocks(page, "sh") if block not in (SERVICE_SCRIPT, BATCH_SCRIPT))
+    script = "".join(commands).replace("zk1:2181,zk2:2181,zk3:2181", sandbox.hosts)
     # Ends with Ctrl-C only.
     script = re.sub(r"(.* --watch \S+).*", r"timeout --signal=INT 2 \1 || [ $? = 124 ]", script)
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
