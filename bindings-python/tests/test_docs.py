@@ -12,6 +12,7 @@ import subprocess
 import sys
 import textwrap
 import threading
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import UTC, date, datetime, time, timedelta
@@ -43,7 +44,7 @@ PAGES = [
     if page.stem
     not in ("everyday", "frameworks", "migration", "shutdown", "tls-and-acls", "transactions", "tutorial")
     and not page.stem.endswith(".zh-CN")
-] + ["../examples/paid_api/README", "../examples/plans/README"]
+] + ["../CHANGELOG", "../examples/paid_api/README", "../examples/plans/README"]
 SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
     for page in PAGES
@@ -335,8 +336,14 @@ def test_a_lookup_does_not_wait_for_a_database_that_hangs(sandbox: Sandbox, clie
     sandbox.client().miss_guard("/misses/users", load_timeout=TIMEOUT).load("user-42", hang)
 
 
+@pytest.fixture
+def pool() -> Iterator[ThreadPoolExecutor]:
+    with ThreadPoolExecutor() as pool:
+        yield pool
+
+
 @pytest.mark.parametrize("snippet", SNIPPETS)
-def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> None:
+def test_the_snippets_run(sandbox: Sandbox, client: Client, pool: ThreadPoolExecutor, snippet: str) -> None:
     # A call just before 03:00 would wait for that time, and a loaded machine can miss a short timeout.
     snippet = noted(snippet).replace("0 3 * * *", "* * * * * *")
     snippet = re.sub(r"(\.(?:check|load|pause|reserve)\(.*timeout=)\d\b", rf"\g<1>{TIMEOUT}", snippet)
@@ -349,7 +356,10 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
         "complete": lambda prompt: 950,
         "asyncio": asyncio,
         "hosts": sandbox.hosts,
+        "limiter": client.rate_limiter("/limits/given", permits=100, per=1.0),
         "migrate": lambda: None,
+        "mutex": client.mutex("/locks/given"),
+        "pool": pool,
         "process_orders": lambda shard, fence: names["shards"].leave(),
         "query": lambda key: None,
         "pytest": pytest,
@@ -371,7 +381,7 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
     asyncio.run(run(code))
 
 
-@pytest.mark.parametrize("page", ["cli", "once", "operations", "runbook"])
+@pytest.mark.parametrize("page", ["../CHANGELOG", "cli", "once", "operations", "runbook"])
 @pytest.mark.unix("a shell")
 def test_the_commands_run(sandbox: Sandbox, client: Client, page: str, tmp_path: Path) -> None:
     client.once("/jobs/report").run(lambda: None, TIMEOUT)  # the job that the runbook pauses
