@@ -212,14 +212,14 @@ for (const [guide, printed] of Object.entries(GUIDES)) {
 
 scenario('the upgrade steps of the changelog', async ({ hosts }) => {
   const prologue = `
-    import { connect } from 'zkcoord'
+    import { connect, LockLostError } from 'zkcoord'
     const client = await connect(process.env.ZKCOORD_HOSTS)
     const limiter = client.rateLimiter('/limit', { permits: 100, per: 1_000 })
     const mutex = client.mutex('/lock')
     const rows = [1, 2]
     const work = () => console.log('work')`
   const code = [prologue, ...blocks('../CHANGELOG').map((step) => `{\n${step}}`)].join('\n')
-  assert.deepEqual(await run(patient('changelog', code), hosts).ended, prints('work\n'.repeat(3)))
+  assert.deepEqual(await run(patient('changelog', code), hosts).ended, prints('work\n'.repeat(4)))
 })
 
 scenario('the consumer puts a waiting message back before it exits', async ({ hosts, client }) => {
