@@ -182,7 +182,7 @@ def test_the_worker_keeps_its_lock_through_a_close(sandbox: Sandbox, client: Cli
 
 
 def _stopped(sandbox: Sandbox, folder: Path, script: str, **programs: str) -> tuple[int, str]:
-    """Runs a script under a lock, sends SIGTERM after its first line of output, and returns its exit code and the rest."""
+    """Runs a script under a lock, stops it after its first line, and returns its exit code and further output."""
     scripts = {name.replace("_", "-"): f"#!/bin/sh\n{code}\n" for name, code in programs.items()}
     for name, code in {"script": noted(script), **scripts}.items():
         (folder / name).write_text(code)
