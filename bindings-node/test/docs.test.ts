@@ -116,6 +116,8 @@ scenario('the worker of shards, and its checkpoints', async ({ hosts }) => {
   assert.deepEqual(ended, prints(positions.map((_, batch) => `${10 * batch}\n`).join('')))
 })
 
+const [leader, serverWithJob, lockingProgram, usingGuard] = blocks('shutdown')
+
 scenario('the leader stops at SIGTERM', async ({ hosts }) => {
   const code = `
     import { setTimeout as sleep } from 'node:timers/promises'
@@ -125,8 +127,54 @@ scenario('the leader stops at SIGTERM', async ({ hosts }) => {
       process.emit('SIGTERM')
       await sleep(60_000, null, { signal }).catch(() => console.log('stopped'))
     }
-    ${blocks('shutdown').join('')}`
+    ${leader}`
   assert.deepEqual(await run(write('shutdown.mjs', code), hosts).ended, prints('stopped\n'))
+})
+
+scenario('the server and its job finish after SIGTERM', async ({ hosts, client }) => {
+  const code = `
+    import { createServer } from 'node:http'
+    import { setTimeout as sleep } from 'node:timers/promises'
+    import { connect } from 'zkcoord'
+    const hosts = process.env.ZKCOORD_HOSTS
+    const server = createServer().listen(0, '127.0.0.1')
+    async function writeReport() {
+      process.emit('SIGTERM')
+      console.log(await sleep(200, 'written'))
+    }
+    ${serverWithJob}`
+  assert.deepEqual(await run(patient('stopped-server', code), hosts).ended, prints('written\n'))
+  assert((await (await client()).once('/jobs/report').status()).lastSuccess)
+})
+
+for (const state of ['holds', 'waits for']) {
+  scenario(`the program that ${state} a lock exits quietly at SIGTERM`, async ({ hosts, client, children }) => {
+    const other = state === 'holds' ? null : await (await client()).mutex('/locks/report').acquire()
+    const code = `
+      import { setTimeout as sleep } from 'node:timers/promises'
+      import { connect } from 'zkcoord'
+      const hosts = process.env.ZKCOORD_HOSTS
+      const writeReport = (_token, options) => sleep(60_000, null, options)
+      process.on('newListener', (event) => event === 'SIGTERM' && setTimeout(() => process.emit(event), 500).unref())
+      ${lockingProgram}`
+    assert.deepEqual(await run(patient(`stopped-${state[0]}`, code), hosts).ended, prints(''))
+    assert.equal((await children('/locks/report')).length, other ? 1 : 0)
+  })
+}
+
+scenario('a guard under `await using` keeps its lock through a close', async ({ hosts }) => {
+  const code = `
+    import { connect } from 'zkcoord'
+    const [client, other] = await Promise.all([0, 1].map(() => connect(process.env.ZKCOORD_HOSTS)))
+    async function writeReport() {
+      await client.close()
+      console.log(await other.mutex('/locks/report').tryAcquire())
+    }
+    {
+      ${usingGuard}
+    }
+    await other.mutex('/locks/report').run(() => console.log('free'))`
+  assert.deepEqual(await run(patient('using', code), hosts).ended, prints('null\nfree\n'))
 })
 
 // What the snippets of each guide print, one after the other.
@@ -136,10 +184,10 @@ const GUIDES = {
   inspect: /^(write\n){20}[\d.]+ [\d.]+ [\d.]+\n[\d.e-]+\n$/,
   locks: /^(write\n){6}$/,
   'lost-locks': /^(write\n){3}$/,
-  once: /^(write\n){3}\S+Z \S+Z (true|false) false false\n$/,
+  once: /^(write\n){7}\S+Z \S+Z (true|false) false false\n$/,
   '../examples/paid_api/README': /^(complete\n){2}$/,
   '../examples/plans/README': /^2\n$/,
-  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\ncall\n$/s,
+  'rate-limits': /^200 \{.*'RateLimit-Limit': '100'.*\}\n(call\n){3}$/s,
   values: /^db-1:5432\nroute db-1:5432\n$/,
 }
 
@@ -151,8 +199,9 @@ for (const [guide, printed] of Object.entries(GUIDES)) {
       const client = await connect(process.env.ZKCOORD_HOSTS)
       const callApi = () => console.log('call')
       const complete = () => (console.log('complete'), 950)
-      const write = (token) => { console.log(token > 0n && 'write'); process.emit('SIGTERM') } // ends a served job
+      const write = (token) => { console.log((token instanceof Temporal.PlainDate || token > 0n) && 'write'); process.emit('SIGTERM') } // ends a served job
       const writeReport = write
+      const migrate = (guard) => write(guard.token)
       const routeTo = (target) => { console.log('route', target); process.exit() } // ends a watch`
     const code = [prologue, ...blocks(guide).map((snippet) => `{\n${snippet}}`)].join('\n')
     const ended = await run(patient(`guide-${guide.replaceAll('/', '-')}`, code), hosts).ended
@@ -160,6 +209,18 @@ for (const [guide, printed] of Object.entries(GUIDES)) {
     assert.match(ended.output, printed)
   })
 }
+
+scenario('the upgrade steps of the changelog', async ({ hosts }) => {
+  const prologue = `
+    import { connect, LockLostError } from 'zkcoord'
+    const client = await connect(process.env.ZKCOORD_HOSTS)
+    const limiter = client.rateLimiter('/limit', { permits: 100, per: 1_000 })
+    const mutex = client.mutex('/lock')
+    const rows = [1, 2]
+    const work = () => console.log('work')`
+  const code = [prologue, ...blocks('../CHANGELOG').map((step) => `{\n${step}}`)].join('\n')
+  assert.deepEqual(await run(patient('changelog', code), hosts).ended, prints('work\n'.repeat(4)))
+})
 
 scenario('the consumer puts a waiting message back before it exits', async ({ hosts, client }) => {
   const guard = await (await client()).mutex('/locks/stock').acquire()
@@ -201,10 +262,11 @@ scenario('the snippets between the programs', async ({ hosts }) => {
     import { connect } from 'zkcoord'
     const client = await connect(process.env.ZKCOORD_HOSTS)
     const writeReport = (token) => console.log('report', token > 0n)
+    const write = writeReport
     const schedule = (token) => console.log('leading', token > 0n)`
   const code = [prologue, ...snippets.map((snippet) => `{\n${snippet}}`), `await client.close()`].join('\n')
   assert.deepEqual(
     await run(write('snippets.mjs', code), hosts).ended,
-    prints('report true\nreport true\nleading true\n'),
+    prints('report true\nreport true\nreport true\nleading true\n'),
   )
 })

@@ -10,7 +10,9 @@ import signal
 import sqlite3
 import subprocess
 import sys
+import textwrap
 import threading
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from datetime import UTC, date, datetime, time, timedelta
@@ -32,6 +34,9 @@ def _is_program(block: str) -> bool:
 PROGRAMS = list(filter(_is_program, blocks("python")))
 SERVED_JOB = blocks("once")[0]
 (SERVICE,) = (block for block in blocks("python") if "handle_requests" in block)
+(MISSED_RUNS,) = (block for block in blocks("once") if "last_success_due" in block)
+LEADER, ASYNC_LEADER, LOCKING_PROGRAM, WORKER = blocks("shutdown")
+SERVICE_SCRIPT, BATCH_SCRIPT = (block for block in blocks("cli", "sh") if block.startswith("#!"))
 # The other pages have tests of their own.
 PAGES = [
     page.stem
@@ -39,12 +44,12 @@ PAGES = [
     if page.stem
     not in ("everyday", "frameworks", "migration", "shutdown", "tls-and-acls", "transactions", "tutorial")
     and not page.stem.endswith(".zh-CN")
-] + ["../examples/paid_api/README", "../examples/plans/README"]
+] + ["../CHANGELOG", "../examples/paid_api/README", "../examples/plans/README"]
 SNIPPETS = [
     pytest.param(block, id=f"{page}: {block.strip().splitlines()[0]}")
     for page in PAGES
     for block in blocks(page)
-    if not _is_program(block) and block not in (SERVED_JOB, SERVICE)
+    if not _is_program(block) and block not in (SERVED_JOB, SERVICE, MISSED_RUNS)
 ]
 
 
@@ -88,6 +93,41 @@ def test_the_quoted_upsert_refuses_a_late_write(sandbox: Sandbox) -> None:
     assert _run(sandbox, program).communicate(timeout=TIMEOUT) == ("refused a late write\nfinal\n", "")
 
 
+def test_the_quoted_fence_refuses_a_late_reader_and_a_late_writer(sandbox: Sandbox) -> None:
+    program = (ROOT / "examples/fencing/sql_read_write.py").read_text()
+    assert any(block in program for block in blocks("lost-locks"))
+    printed = _run(sandbox, program).communicate(timeout=TIMEOUT)
+    assert printed == ("refused a late reader\nrefused a late writer\n[3, 4]\n", "")
+
+
+def test_the_fence_of_a_read_write_lock_refuses_only_excluded_holders(sandbox: Sandbox) -> None:
+    names: dict[str, Any] = {}
+    exec(next(block for block in blocks("lost-locks") if "READER_FENCE" in block), names)
+    lock, other = (sandbox.client().rw_lock("/table") for _ in range(2))
+    with closing(sqlite3.connect(":memory:")) as db:
+        db.execute("CREATE TABLE rw_fences (name PRIMARY KEY, writer, largest)")
+
+        def passes(side: str, guard: zkcoord.Guard) -> bool:
+            return db.execute(names[f"{side}_FENCE"], {"name": "table", "token": guard.token}).rowcount == 1
+
+        with lock.write.acquire(TIMEOUT) as first:
+            assert passes("WRITER", first)
+        with lock.write.acquire(TIMEOUT) as second:
+            assert passes("WRITER", second)
+            assert not passes("WRITER", first)
+            downgraded = lock.read.acquire(TIMEOUT)
+            assert passes("READER", downgraded)
+            assert passes("WRITER", second)
+        with downgraded, other.read.acquire(TIMEOUT) as later:
+            assert passes("READER", later)
+            assert passes("READER", downgraded)
+        # The earlier reader wrote last, and must not have lowered the largest token.
+        assert not passes("WRITER", second)
+        with other.write.acquire(TIMEOUT) as third:
+            assert passes("WRITER", third)
+            assert not passes("READER", later)
+
+
 @pytest.mark.unix("signals")
 def test_the_served_job_finishes_after_sigterm(sandbox: Sandbox, client: Client) -> None:
     start = "import os, zkcoord\nclient = zkcoord.connect('localhost:2181')\n"
@@ -102,10 +142,84 @@ def test_the_served_job_finishes_after_sigterm(sandbox: Sandbox, client: Client)
 @pytest.mark.unix("signals")
 def test_the_leader_stops_at_sigterm(sandbox: Sandbox) -> None:
     lead = "def lead(guard):\n    os.kill(os.getpid(), signal.SIGTERM)\n    print(guard.lost.wait())\n"
-    (service,) = blocks("shutdown")
-    running = sandbox.run_python(lead + noted(service))
+    running = sandbox.run_python(lead + noted(LEADER))
     assert running.communicate(timeout=TIMEOUT) == ("True\n", "")
     assert running.returncode == 0
+
+
+@pytest.mark.unix("signals")
+def test_the_leader_in_asyncio_stops_at_sigterm(sandbox: Sandbox) -> None:
+    start = "import asyncio\nfrom zkcoord import aio\n"
+    lead = "async def lead(guard):\n    os.kill(os.getpid(), signal.SIGTERM)\n    print(await guard.lost.wait())\n"
+    main = f"async def main():\n{textwrap.indent(noted(ASYNC_LEADER), '    ')}asyncio.run(main())"
+    running = sandbox.run_python(start + lead + main)
+    assert running.communicate(timeout=TIMEOUT) == ("True\n", "")
+    assert running.returncode == 0
+
+
+@pytest.mark.unix("signals")
+def test_the_program_with_a_lock_frees_it_at_sigterm(sandbox: Sandbox) -> None:
+    write = "def write_report(fence):\n    os.kill(os.getpid(), signal.SIGTERM)\n    time.sleep(60)\n"
+    running = sandbox.run_python(write + noted(LOCKING_PROGRAM))
+    assert running.communicate(timeout=TIMEOUT) == ("", "")
+    assert (running.returncode, sandbox.children("/locks/report")) == (0, [])
+
+
+def test_the_worker_keeps_its_lock_through_a_close(sandbox: Sandbox, client: Client) -> None:
+    has_begun, may_end = threading.Event(), threading.Event()
+
+    def write_report(fence: int) -> None:
+        has_begun.set()
+        may_end.wait(TIMEOUT)
+
+    with ThreadPoolExecutor() as pool:
+        with zkcoord.connect(sandbox.hosts, grace_period=0.1) as closed:
+            exec(noted(WORKER), {"client": closed, "pool": pool, "write_report": write_report})
+            assert has_begun.wait(TIMEOUT)
+        assert client.mutex("/locks/report").try_acquire() is None
+        may_end.set()
+    sandbox.await_children("/locks/report", 0)
+
+
+def _stopped(sandbox: Sandbox, folder: Path, script: str, **programs: str) -> tuple[int, str]:
+    """Runs a script under a lock, stops it after its first line, and returns its exit code and further output."""
+    scripts = {name.replace("_", "-"): f"#!/bin/sh\n{code}\n" for name, code in programs.items()}
+    for name, code in {"script": noted(script), **scripts}.items():
+        (folder / name).write_text(code)
+        (folder / name).chmod(0o755)
+    (folder / "temporary").mkdir()
+    running = sandbox.reaped(
+        subprocess.Popen(
+            [sys.executable, "-m", "zkcoord", "lock", "/locks/script", "--", "./script"],
+            cwd=folder,
+            env={**os.environ, "ZKCOORD_HOSTS": sandbox.hosts, "TMPDIR": str(folder / "temporary")},
+            stdout=subprocess.PIPE,
+            text=True,
+        )
+    )
+    assert running.stdout.readline() == "started\n"
+    running.terminate()
+    printed, _ = running.communicate(timeout=TIMEOUT)
+    return running.returncode, printed
+
+
+# A step that reports each SIGTERM, and ends a moment after the first.
+STEP = """trap 'echo signalled; stop=yes' TERM
+echo started
+until [ "$stop" ]; do sleep 0.1 || :; done
+sleep 0.3 || :"""
+
+
+@pytest.mark.unix("a shell")
+def test_the_service_of_a_script_gets_one_signal(sandbox: Sandbox, tmp_path: Path) -> None:
+    assert _stopped(sandbox, tmp_path, SERVICE_SCRIPT, migrate="", serve=STEP) == (0, "signalled\n")
+
+
+@pytest.mark.unix("a shell")
+def test_a_stopped_script_skips_its_next_step_and_cleans_up(sandbox: Sandbox, tmp_path: Path) -> None:
+    ended = _stopped(sandbox, tmp_path, BATCH_SCRIPT, export_rows=STEP, publish="echo published")
+    assert ended == (143, "signalled\n")
+    assert list((tmp_path / "temporary").iterdir()) == []
 
 
 def test_the_service_runs_its_job_beside_its_requests(sandbox: Sandbox, client: Client) -> None:
@@ -222,8 +336,14 @@ def test_a_lookup_does_not_wait_for_a_database_that_hangs(sandbox: Sandbox, clie
     sandbox.client().miss_guard("/misses/users", load_timeout=TIMEOUT).load("user-42", hang)
 
 
+@pytest.fixture
+def pool() -> Iterator[ThreadPoolExecutor]:
+    with ThreadPoolExecutor() as pool:
+        yield pool
+
+
 @pytest.mark.parametrize("snippet", SNIPPETS)
-def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> None:
+def test_the_snippets_run(sandbox: Sandbox, client: Client, pool: ThreadPoolExecutor, snippet: str) -> None:
     # A call just before 03:00 would wait for that time, and a loaded machine can miss a short timeout.
     snippet = noted(snippet).replace("0 3 * * *", "* * * * * *")
     snippet = re.sub(r"(\.(?:check|load|pause|reserve)\(.*timeout=)\d\b", rf"\g<1>{TIMEOUT}", snippet)
@@ -236,6 +356,10 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
         "complete": lambda prompt: 950,
         "asyncio": asyncio,
         "hosts": sandbox.hosts,
+        "limiter": client.rate_limiter("/limits/given", permits=100, per=1.0),
+        "migrate": lambda: None,
+        "mutex": client.mutex("/locks/given"),
+        "pool": pool,
         "process_orders": lambda shard, fence: names["shards"].leave(),
         "query": lambda key: None,
         "pytest": pytest,
@@ -257,14 +381,15 @@ def test_the_snippets_run(sandbox: Sandbox, client: Client, snippet: str) -> Non
     asyncio.run(run(code))
 
 
-@pytest.mark.parametrize("page", ["cli", "operations", "runbook"])
+@pytest.mark.parametrize("page", ["../CHANGELOG", "cli", "once", "operations", "runbook"])
 @pytest.mark.unix("a shell")
 def test_the_commands_run(sandbox: Sandbox, client: Client, page: str, tmp_path: Path) -> None:
     client.once("/jobs/report").run(lambda: None, TIMEOUT)  # the job that the runbook pauses
     report = tmp_path / "make-report"
     report.write_text("#!/bin/sh\n")
     report.chmod(0o755)
-    script = "".join(map(noted, blocks(page, "sh"))).replace("zk1:2181,zk2:2181,zk3:2181", sandbox.hosts)
+    commands = (noted(block) for block in blocks(page, "sh") if block not in (SERVICE_SCRIPT, BATCH_SCRIPT))
+    script = "".join(commands).replace("zk1:2181,zk2:2181,zk3:2181", sandbox.hosts)
     # Ends with Ctrl-C only.
     script = re.sub(r"(.* --watch \S+).*", r"timeout --signal=INT 2 \1 || [ $? = 124 ]", script)
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
@@ -356,7 +481,7 @@ def test_the_tests_of_the_web_shop_pass() -> None:
 def test_the_daily_job_leaves_no_day_out_after_downtime_and_a_failure(
     client: Client, caplog: pytest.LogCaptureFixture
 ) -> None:
-    recipe, days = noted(next(block for block in blocks("once") if "last_success_due" in block)), []
+    recipe, days = noted(MISSED_RUNS), []
 
     def compact(day: date) -> None:
         days.append(day)
