@@ -1,6 +1,6 @@
 //! Deletes a counter's node once no client needs its record.
 //!
-//! A record that is marked as posted may hold a result that its client has not read (`queue/`). Deleting it would make that client's
+//! A record that is marked as posted may hold a result that its client has not read (`queue.rs`). Deleting it would make that client's
 //! change `INDETERMINATE`. So the deletion of such a counter only *clears* the node, and the last client to leave deletes it:
 //!
 //! 1. Before a client that has posted or cleared deletes its record, it takes the mark off, and then reads the node. Of the clients that
@@ -11,7 +11,7 @@
 
 use futures_util::future::join;
 
-use super::queue::is_queue;
+use super::queue_request::is_queue;
 use super::record_format::{has_posted, is_record};
 use crate::path::{directory_of, name_of};
 use crate::session::containers::MARKER_CHILD;

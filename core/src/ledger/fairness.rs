@@ -30,7 +30,7 @@
 //! 8. These pauses take at most a quarter of the time. Each client tracks the pauses that it sees, including its own, and does
 //!    not ask until three times their length has passed.
 //!
-//! A crowd does better with a queue (`queue/`), in which only the combiner competes:
+//! A crowd does better with a queue (`queue.rs`), in which only the combiner competes:
 //!
 //! 9. If the node has [many](MIN_CLIENTS_FOR_QUEUE) children, a client lists the queue along with each contended write. It also does so
 //!    after the children have changed, and once in [`UNCONTENDED_AFTER`] writes, because a client that is never refused would starve

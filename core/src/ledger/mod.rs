@@ -10,7 +10,7 @@
 //! | `batch.rs` | changes that share a write |
 //! | `writer.rs` | the algorithm: how a batch is written exactly once |
 //! | `transaction.rs` | one conditional write |
-//! | `queue/` | lets one client write the batches of many |
+//! | `queue.rs` | lets one client write the batches of many |
 //! | `pacing.rs` | the waits between two writes |
 //! | `outcome.rs` | the outcome of a write whose reply was lost |
 //! | `directory.rs` | detects that a node was created and deleted again |
@@ -45,6 +45,9 @@ mod pin;
 #[cfg(any(test, fuzzing))]
 pub(crate) mod property;
 mod queue;
+mod queue_combine;
+mod queue_request;
+mod queue_settle;
 mod read;
 mod record;
 mod record_format;
@@ -78,7 +81,7 @@ use node::Node;
 pub(crate) use node::conditional_writes;
 use pending::{Pending, Writer};
 pub(crate) use pin::NodePin;
-pub(crate) use queue::is_queue;
+pub(crate) use queue_request::is_queue;
 pub(crate) use record::{IDLE_TIMEOUTS, RECORD_RETENTION};
 use record::{RecordOwner, Records};
 pub(crate) use record_format::{STRIPED_MARKER, is_record, record_expiry};
@@ -138,7 +141,7 @@ pub(crate) trait Model: Clone + Debug + Eq + Hash + Send + Sync + 'static {
         false
     }
 
-    /// Returns the part of a queue's name that identifies this model, or `None` if its clients use no queue (`queue/`).
+    /// Returns the part of a queue's name that identifies this model, or `None` if its clients use no queue (`queue.rs`).
     fn queue_format(&self) -> Option<String> {
         None
     }

@@ -28,7 +28,7 @@ pub(super) enum Node<M: Model> {
 }
 
 /// The path and the last known version of this client's dedupe record. Another client writes the record only to serve a request
-/// (`queue/`).
+/// (`queue.rs`).
 #[derive(Debug)]
 pub(super) struct DedupeRecord {
     pub(super) path: Arc<str>,

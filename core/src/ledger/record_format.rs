@@ -1,7 +1,7 @@
 //! The name and the bytes of a dedupe record.
 //!
 //! A record begins with the number of its client's write (8 bytes) and the seconds for which others must keep it (4). Format 1 ends
-//! there. Format 2 belongs to a queue (`queue/`): its number is 0, and the byte 2 follows. Once the request is served, the leader's
+//! there. Format 2 belongs to a queue (`queue.rs`): its number is 0, and the byte 2 follows. Once the request is served, the leader's
 //! time (16) and the node's bytes before the request follow too.
 
 use uuid::Uuid;

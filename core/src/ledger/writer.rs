@@ -24,7 +24,7 @@
 //!    delete (`session/link/containers.rs`). A node that replaces a directory gets one too. Records are not enough, because they
 //!    are deleted when their clients leave.
 //!
-//! In a crowd, a client leaves step 2 to another (`queue/`).
+//! In a crowd, a client leaves step 2 to another (`queue.rs`).
 //!
 //! Without a dedupe record, for a node that cannot have children, only steps 5 and 7 remain. `transaction.rs` sends each write,
 //! `outcome.rs` does steps 4 and 5, and `record.rs` deletes the records.
@@ -38,7 +38,7 @@ use super::batch::Batch;
 use super::fairness::Fairness;
 use super::node::{DedupeRecord, Node, WriterMemory};
 use super::outcome::WriteOutcome;
-use super::queue::encode_changes;
+use super::queue_request::encode_changes;
 use super::record::Records;
 use super::{Ledger, Model};
 use crate::context::Context;

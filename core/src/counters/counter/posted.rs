@@ -1,4 +1,4 @@
-//! A counter's change as text, for the name of a request (`ledger/queue/`).
+//! A counter's change as text, for the name of a request (`ledger/queue.rs`).
 //!
 //! The text is `KIND:NUMBER:EXPECTED:DEFAULT:MIN:MAX`. A field that has its usual value is empty, and colons at the end are left out.
 

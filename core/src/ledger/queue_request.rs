@@ -6,8 +6,8 @@
 
 use std::fmt::Write as _;
 
-use crate::ledger::Model;
-use crate::ledger::record_format::is_record_id;
+use super::Model;
+use super::record_format::is_record_id;
 
 /// The prefix of a queue's name, with the version of this format.
 const QUEUE_PREFIX: &str = "_zkcoord-queue1-";
@@ -29,7 +29,7 @@ pub(super) fn queue_name(format: &str, acl_version: i32) -> String {
 }
 
 /// Encodes changes for the name of a request. Returns `None` if they do not fit into one.
-pub(in crate::ledger) fn encode_changes<'a, M: Model>(
+pub(super) fn encode_changes<'a, M: Model>(
     changes: impl ExactSizeIterator<Item = &'a M::Change>,
 ) -> Option<String> {
     if changes.len() > MAX_CHANGES {

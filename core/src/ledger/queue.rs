@@ -6,15 +6,15 @@
 //! 1. A client *posts* its batch if it has just seen another's request, or was refused three times in a row. Otherwise it writes
 //!    directly (`writer.rs`). `fairness.rs` says which direct writes also list the queue.
 //! 2. One transaction marks the client's record as posted, on the condition of its version, and creates an ephemeral sequential
-//!    *request*. Its name holds the record, the record's new version and the changes (`request.rs`).
+//!    *request*. Its name holds the record, the record's new version and the changes (`queue_request.rs`).
 //! 3. The client *looks* once in a round trip. The owner of the oldest request combines at once. Any other does so after
 //!    [`LOOKS_PER_BIT`] looks for each bit in the number of requests ahead of it, so a client that has stopped delays the others only briefly.
 //! 4. To *combine*, a client applies the oldest requests to the node's state. One transaction writes the node on the condition of its
 //!    version, deletes these requests, and writes the state before each into its owner's record, on the condition of the version in its
-//!    name (`combine.rs`).
+//!    name (`queue_combine.rs`).
 //! 5. An owner that finds this *result* applies its changes to that state, which gives the outcomes for its callers.
 //! 6. If its connection is lost or its request has vanished, a client *settles*: it writes its record on the conditions of steps 2 and 4,
-//!    reads it, and deletes its request (`settle.rs`). A result means that the batch was applied, and the client's own number that it
+//!    reads it, and deletes its request (`queue_settle.rs`). A result means that the batch was applied, and the client's own number that it
 //!    never will be. Without a record, the outcome is `INDETERMINATE`.
 //! 7. A request whose record refuses the result is deleted. Its owner writes directly until it has a new record.
 //!
@@ -26,10 +26,6 @@
 //! Posting must not get around the node's ACL. So a client posts only after the server has accepted or checked a direct write of its own
 //! under the same ACL, and each version of the ACL has its own queue.
 
-mod combine;
-mod request;
-mod settle;
-
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -38,6 +34,7 @@ use tokio::time::sleep;
 
 use super::cleanup::Cleanups;
 use super::node::{Node, WriterMemory};
+use super::queue_request::{Request, queue_name};
 use super::record::Records;
 use super::record_format::{PREFIX, decode_result, encode_posted};
 use super::{Ledger, Model};
@@ -49,10 +46,6 @@ use crate::session::{
     Written,
 };
 use crate::util::time::BootInstant;
-
-pub(super) use request::encode_changes;
-pub(crate) use request::is_queue;
-use request::{Request, queue_name};
 
 /// The looks before a client replaces the combiner, for each bit in the number of requests ahead of its own (step 3).
 const LOOKS_PER_BIT: u32 = 3;
@@ -70,39 +63,39 @@ pub(super) struct QueueMemory {
 pub(super) type Served<M> = (<M as Model>::State, LeaderTimeRange);
 
 /// One batch on its way through the queue.
-struct Posting<'a, M: Model> {
-    ledger: &'a Ledger<M>,
-    context: &'a Context,
-    session: &'a Arc<Session>,
-    memory: &'a mut WriterMemory<M>,
-    place: &'a Place,
+pub(super) struct Posting<'a, M: Model> {
+    pub(super) ledger: &'a Ledger<M>,
+    pub(super) context: &'a Context,
+    pub(super) session: &'a Arc<Session>,
+    pub(super) memory: &'a mut WriterMemory<M>,
+    pub(super) place: &'a Place,
     /// The requests of the last listing, oldest first.
-    requests: Vec<Request<M>>,
+    pub(super) requests: Vec<Request<M>>,
     /// The names of the requests that this client has failed to serve (step 7).
-    dropped: Vec<String>,
+    pub(super) dropped: Vec<String>,
 }
 
 /// The nodes of a [`Posting`].
-struct Place {
-    queue: ZnodePath,
-    acl_version: i32,
-    record: Arc<str>,
+pub(super) struct Place {
+    pub(super) queue: ZnodePath,
+    pub(super) acl_version: i32,
+    pub(super) record: Arc<str>,
     /// The version of the record while the request waits.
-    version: i32,
+    pub(super) version: i32,
     /// The name of the request without its number.
-    prefix: String,
+    pub(super) prefix: String,
 }
 
 /// The responses to the reads of a look.
-struct Look {
-    names: Result<Vec<String>, Fault>,
-    record: Result<Entry, Fault>,
-    node: Result<Entry, Fault>,
+pub(super) struct Look {
+    pub(super) names: Result<Vec<String>, Fault>,
+    pub(super) record: Result<Entry, Fault>,
+    pub(super) node: Result<Entry, Fault>,
 }
 
 /// The reason why a client stops waiting for its result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Interruption {
+pub(super) enum Interruption {
     /// The response to the post was lost.
     PostInDoubt,
     /// The connection was lost, the client closes, or the node has changed so that nobody can combine.
@@ -287,7 +280,7 @@ impl<M: Model> Posting<'_, M> {
     }
 
     /// Reads the queue, the record and the node. They need not be of one moment.
-    async fn look(&self, link: &Link) -> Look {
+    pub(super) async fn look(&self, link: &Link) -> Look {
         let Place { queue, record, .. } = self.place;
         let reads =
             [Read::Children(queue.as_str()), Read::Data(record), Read::Data(self.ledger.path.as_str())];
@@ -300,7 +293,7 @@ impl<M: Model> Posting<'_, M> {
     }
 
     /// Remembers the requests and the node that a look has found, and returns the record.
-    fn take_in(&mut self, Look { names, record, node }: Look) -> Result<Entry, Fault> {
+    pub(super) fn take_in(&mut self, Look { names, record, node }: Look) -> Result<Entry, Fault> {
         let names = match names {
             Err(lost @ (Fault::Unknown | Fault::Gone)) => return Err(lost),
             names => names.unwrap_or_default(),
@@ -314,12 +307,12 @@ impl<M: Model> Posting<'_, M> {
         record
     }
 
-    fn is_own(&self, request: &Request<M>) -> bool {
+    pub(super) fn is_own(&self, request: &Request<M>) -> bool {
         request.name.starts_with(&self.place.prefix)
     }
 
     /// Returns the result if the record holds that of this request (step 5).
-    fn result_in(&mut self, record: &Entry) -> Option<Served<M>> {
+    pub(super) fn result_in(&mut self, record: &Entry) -> Option<Served<M>> {
         let is_fresh = record.version == self.place.version.wrapping_add(1);
         let (now, before) = decode_result(&record.data).filter(|_| is_fresh)?;
         let before = self.ledger.model.decode(self.ledger.path.as_str(), before).ok()?;

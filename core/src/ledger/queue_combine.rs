@@ -1,10 +1,10 @@
-//! Writes the oldest requests of a queue in one transaction (steps 4 and 7).
+//! Writes the oldest requests of a queue in one transaction (`queue.rs`, steps 4 and 7).
 
 use futures_util::future::join;
 
-use super::{Interruption, Look, Posting};
-use crate::ledger::Model;
-use crate::ledger::record_format::{PREFIX, encode_result};
+use super::Model;
+use super::queue::{Interruption, Look, Posting};
+use super::record_format::{PREFIX, encode_result};
 use crate::session::{LeaderTimeRange, Link, MAX_BYTES, Refusal, Write};
 use crate::util::time::BootInstant;
 

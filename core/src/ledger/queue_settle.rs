@@ -1,12 +1,12 @@
-//! Finds out whether a request was applied, and makes sure that it is not applied later (step 6).
+//! Finds out whether a request was applied, and makes sure that it is not applied later (`queue.rs`, step 6).
 
 use futures_util::future::join;
 
-use super::{Interruption, Posting, Served};
+use super::Model;
+use super::queue::{Interruption, Posting, Served};
+use super::record::Records;
+use super::record_format::decode_write_number;
 use crate::error::Result;
-use crate::ledger::Model;
-use crate::ledger::record::Records;
-use crate::ledger::record_format::decode_write_number;
 use crate::op::Retry;
 use crate::session::{Entry, Fault, Link, Write};
 
