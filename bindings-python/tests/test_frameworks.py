@@ -197,6 +197,13 @@ def other_host(sandbox: Sandbox) -> Callable[[], None]:
 
 CELERY_TASKS = """
 app.conf.broker_transport_options = dict(data_folder_in="queue", data_folder_out="queue", polling_interval=0.1)
+# kombu's reader can take a file before it is written, and then ends the worker. So move each message in when it is complete.
+import kombu.transport.filesystem as filesystem, pathlib, tempfile
+def put(channel, *arguments, write=filesystem.Channel._put, **keywords):
+    channel.data_folder_out = tempfile.mkdtemp(dir=".")
+    write(channel, *arguments, **keywords)
+    for message in pathlib.Path(channel.data_folder_out).iterdir(): message.rename(f"queue/{message.name}")
+filesystem.Channel._put = put
 def note(text):
     with open("log", "a") as log: print(text, file=log)
 def write_report():
