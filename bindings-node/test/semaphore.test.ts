@@ -75,9 +75,7 @@ scenario('the first try gets a permit; holders and waiters are listed', async ({
   assert.deepEqual(queue.warnings, [])
   await assert.rejects(semaphore.acquire({ timeout: 0 }), /all are held by /)
   const other = own.semaphore('/limit', { permits: 4 })
-  const refused = { name: 'InvalidArgumentError', message: /^permits "4": the semaphore \/limit has 3 permits/ }
-  await assert.rejects(other.tryAcquire(), refused)
-  assert.equal((await other.inspect()).warnings.length, 1)
+  assert.equal(await other.tryAcquire(), null, 'a caller with another number passes no waiter')
   await first.release()
   await Promise.all([rest.release(), (await waiting).release()])
 })

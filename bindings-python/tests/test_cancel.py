@@ -45,7 +45,12 @@ def test_an_event_ends_a_wait_and_the_call_leaves_the_queue(
     take, queue = WAITS[kind]
     held, cancel = take(client)(), Watched()
     before = len(sandbox.children(queue)) if queue else 0
-    waiter = Background(lambda: pytest.raises(zkcoord.Cancelled, take(sandbox.client()), cancel=cancel))
+
+    def wait() -> None:
+        with pytest.raises(zkcoord.Cancelled):
+            take(sandbox.client())(cancel=cancel)
+
+    waiter = Background(wait)
     assert eventually(lambda: cancel.looks > 3)
     if queue:
         sandbox.await_children(queue, before + 1)

@@ -135,6 +135,7 @@ def test_parameters_and_defaults_are_the_same(name: str) -> None:
     blocking, awaited = _public_methods(getattr(zkcoord, name)), _public_methods(getattr(aio, name))
     for method in blocking.keys() & awaited.keys():
         ours, theirs = _parameters(blocking[method]), _parameters(awaited[method])
+        ours = [one for one in ours if one[0] != "cancel"]  # asyncio cancels the task instead
         if (name, method) in TAKES_ASYNC_FUNCTION:
             ours, theirs = [one[:3] for one in ours], [one[:3] for one in theirs]  # type: ignore[misc]
         assert ours == theirs, f"{name}.{method}"

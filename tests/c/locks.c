@@ -205,8 +205,10 @@ static void permits_are_counted(void) {
     CHECK(zkcoord_guard_token(last) > zkcoord_guard_token(two_of_them));
     EVENTUALLY(all_permits_are_held(mine));
     zkcoord_semaphore *other = new_semaphore(one, "/permits", 4);
-    EXPECT(INVALID_ARGUMENT, zkcoord_semaphore_acquire(other, 1, TIMEOUT_MS, &none, &err));
-    CHECK(none == NULL && message_has("has 3 permits"));
+    zkcoord_guard *fourth = NULL;
+    OK(zkcoord_semaphore_acquire(other, 1, TIMEOUT_MS, &fourth, &err));
+    OK(zkcoord_guard_release(fourth, TIMEOUT_MS, &err));
+    zkcoord_guard_free(fourth);
     zkcoord_semaphore_free(other);
     CHECK(observe("count", "/permits/leases", "") == 3);
     OK(zkcoord_guard_release(two_of_them, TIMEOUT_MS, &err));

@@ -53,8 +53,6 @@ TABLE = {
     | each(["once"], "does not exclude"),
     "lock --try --shared /it -- true": each(LOCKS, "held by others", 75)
     | each([*DATA, "once", "rw_lock"], "acquired"),
-    "lock --try --permits 1 /it -- true": each(["semaphore"], "held by others", 75)
-    | each(["counter:i32"], "12345679", 64),
     "counter /it add": each(["counter"], "12345680"),
     "counter /it set 5": each(["counter"], '"value": 5}'),
     "limit /it set --permits 9": each(["rate_limiter"], '"limit": 9'),
@@ -65,6 +63,8 @@ TABLE = {
 }
 # These remove the object or put another one beside it, so each gets an object of its own.
 FINAL = {
+    "lock --try --permits 1 /it -- true": each(["semaphore"], "held by others", 75)
+    | each(["counter:i32"], "acquired"),
     "counter /it repair 5": each(["counter"], "12345679"),
     "counter /it delete": each(["counter"], '"value": 0}'),
     "value /it delete": each(["value", "counter:text"], '"deleted": true'),

@@ -72,12 +72,12 @@ impl JobRun for StartedRun {
         self.due
     }
 
-    /// Stores [`End::Stop`], so that a deployment costs a job neither an attempt nor a trigger. A run that has already lost its
-    /// mutex has failed for that reason.
     fn last_success_due(&self) -> Option<SystemTime> {
         self.last_success_due
     }
 
+    /// Stores [`End::Stop`], so that a deployment costs a job neither an attempt nor a trigger. A run that has already lost its
+    /// mutex has failed for that reason.
     fn note_cut_short(&self, mutex: &Arc<HeldNode>) {
         // Keep this locked to the end, so that a second caller cannot release the mutex before the write has its own guard.
         let mut pending = self.start.lock();

@@ -20,7 +20,8 @@ from kazoo.client import KazooClient
 
 # The beginning of each format that names its version. A record of misses has only a byte for it.
 VERSION = re.compile(
-    rb"zkcoord (?:rate limiter|shards) \d+|(?:once|runs|control|retries) \d+|zk[sw].|[\x01-\x1f]|", re.DOTALL
+    rb"zkcoord (?:rate limiter|shards) \d+|(?:once|runs|control|retries|success) \d+|zk[sw].|[\x01-\x1f]|",
+    re.DOTALL,
 )
 # The parts of names and texts that differ from run to run: uuids, hashes and numbers.
 VARYING = re.compile(r"[0-9a-f]{8}(-?[0-9a-f]{4}){4}[0-9a-f]{8}|\d+")
@@ -66,6 +67,8 @@ def layouts(lines: list[str]) -> dict[tuple[str, bytes], str]:
 def compare(lines: list[str], fixture: Path) -> None:
     """Exits with the nodes whose layout has changed under the same version, if there are any."""
     ours, released = layouts(lines), layouts(fixture.read_text().splitlines()[1:])
+    # A semaphore stores no number of permits, as in the first release. All later ones accept that.
+    released.pop(("/semaphore", b""))
     changed = [
         f"{path} was {layout} and is {ours[path, version]}: a changed format needs a new version"
         for (path, version), layout in released.items()

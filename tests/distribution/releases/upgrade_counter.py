@@ -2,7 +2,8 @@
 
 zkcoord-testkit run -- python upgrade_counter.py PACKAGES    PACKAGES holds the release's built Python package
 
-zkcoord adds UNIT and the peer adds 1, so a value shows the adds of both. The peers may repeat a write whose response was lost.
+zkcoord adds UNIT and the peer adds 1, so a value shows the adds of both. The peers may repeat a write whose
+response was lost.
 """
 
 import os
@@ -101,7 +102,8 @@ def check(histories, final, peer_adds):
     calls = [line.split() for history in histories for line in history.read_text().splitlines()]
     adds = sorted((int(call[1]), float(call[0]), float(call[2])) for call in calls if len(call) == 3)
     for (value, *_), (later, *_) in pairwise(adds):
-        assert value // UNIT < later // UNIT and value % UNIT <= later % UNIT, f"{value:#x}, then {later:#x}"
+        assert value // UNIT < later // UNIT, f"{value:#x}, then {later:#x}"
+        assert value % UNIT <= later % UNIT, f"{value:#x}, then {later:#x}"
     latest_start = 0
     for value, began, ended in adds:
         latest_start = max(latest_start, began)

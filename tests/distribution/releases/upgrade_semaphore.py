@@ -138,7 +138,8 @@ def deploy(release: str, stack: ExitStack) -> None:
     for name in list(workers):
         stop(name)
     print(f"at most {most} permits at once, before, between and after two deploys")
-    assert most[0] == most[2] == 2 and 2 < most[1] <= 5
+    assert most[0] == most[2] == 2
+    assert 2 < most[1] <= 5
 
 
 if len(sys.argv) > 2:

@@ -23,7 +23,6 @@ examples:
   zkcoord counter /counters/runs set 0
   zkcoord counter /counters/runs delete       remove its node
   zkcoord counter /counters/runs repair 0     overwrite the node only if it is not a valid counter
-  zkcoord counter --format i32 /gpus set 3    change the permits of a semaphore
   zkcoord counter /counters/jobs watch        print a line for every change
 """
 

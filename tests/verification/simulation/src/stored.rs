@@ -67,15 +67,6 @@ impl Period {
         nodes.into_iter().flat_map(|node| node.contents).chain(missing).collect()
     }
 
-    /// Returns what a path held after the transaction with this zxid.
-    pub fn content_at(self, path: &str, zxid: i64) -> Option<Vec<u8>> {
-        world::observe(|ensemble| {
-            let nodes = ensemble.journal().nodes.get(&format!("{}{path}", self.root))?;
-            let writes = nodes.iter().flat_map(|node| &node.writes);
-            writes.rev().find(|(commit, _)| commit.zxid <= zxid).map(|(_, data)| data.bytes().to_vec())
-        })
-    }
-
     fn find(self, prefix: &str, accepts: impl Fn(&str) -> bool) -> Vec<Node> {
         let prefix = format!("{}{prefix}", self.root);
         world::observe(|ensemble| {
