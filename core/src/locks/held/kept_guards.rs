@@ -10,7 +10,6 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use futures_util::future::join_all;
 use parking_lot::Mutex;
 
 use super::HeldNode;
@@ -19,6 +18,7 @@ use crate::context::Context;
 use crate::path::{ZnodePath, split};
 use crate::runtime::{OwnedTask, PerProcess, spawn};
 use crate::session::{BatchedLink, Deletion, Fault, Loss, Session, TrackedNode};
+use crate::util::join::join_all;
 use crate::util::time::{Instant, sleep_until};
 
 /// The kept nodes of this process, by the directory in which callers queue for their lock, and by their own path. Both paths have the
