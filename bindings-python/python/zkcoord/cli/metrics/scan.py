@@ -40,7 +40,7 @@ _RANKS = {
 _KEY_RANK = 3
 _LAST_NUMBER = 2**31 - 1
 # The objects that are read at a time, so that their round trips overlap.
-_IN_FLIGHT = 16
+_IN_FLIGHT = 128
 
 _Figures = Iterator[tuple[Gauge, float]]
 
