@@ -10,6 +10,7 @@ mod counter;
 mod election;
 mod error;
 mod fields;
+mod frames;
 mod greenlets;
 mod group;
 mod guard;
@@ -102,6 +103,9 @@ fn add_functions(module: &Bound<'_, PyModule>) -> PyResult<()> {
     module.add_function(wrap_pyfunction!(options::defaults, module)?)?;
     module.add_function(wrap_pyfunction!(options::requirement, module)?)?;
     module.add_function(wrap_pyfunction!(origin::set_origin, module)?)?;
+    module.add_function(wrap_pyfunction!(frames::call_site, module)?)?;
+    module.add_function(wrap_pyfunction!(frames::may_move, module)?)?;
+    module.add_function(wrap_pyfunction!(frames::describe_line, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::closed_error_delay, module)?)?;
     module.add_function(wrap_pyfunction!(block_enter::clear_is_bare, module)?)?;
     module.add_function(wrap_pyfunction!(shutdown::drain, module)?)?;

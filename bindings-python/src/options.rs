@@ -3,7 +3,9 @@
 use std::path::PathBuf;
 use std::sync::{Arc, OnceLock};
 
+use pyo3::exceptions::PyKeyError;
 use pyo3::prelude::*;
+use pyo3::types::PyDict;
 use zkcoord::{Counted, Once, Sasl, Tls};
 
 use crate::callback;
@@ -11,13 +13,31 @@ use crate::error::to_python;
 use crate::fields::Fields;
 use crate::op::seconds;
 
-#[derive(Default, FromPyObject)]
-#[pyo3(from_item_all)]
+#[derive(Default)]
 pub(crate) struct AcquireOptions {
     max_hold: Option<f64>,
     max_waiters: Option<usize>,
     on_queued: Option<Py<PyAny>>,
     position: Option<Py<Position>>,
+}
+
+// Reads only the items that are there, because most calls have none.
+impl FromPyObject<'_, '_> for AcquireOptions {
+    type Error = PyErr;
+
+    fn extract(given: Borrowed<'_, '_, PyAny>) -> PyResult<AcquireOptions> {
+        let mut options = AcquireOptions::default();
+        for (key, value) in given.cast::<PyDict>()?.iter() {
+            match key.extract::<&str>()? {
+                "max_hold" => options.max_hold = value.extract()?,
+                "max_waiters" => options.max_waiters = value.extract()?,
+                "on_queued" => options.on_queued = value.extract()?,
+                "position" => options.position = value.extract()?,
+                other => return Err(PyKeyError::new_err(other.to_owned())),
+            }
+        }
+        Ok(options)
+    }
 }
 
 /// Receives the first position of an acquire in its queue, without the GIL.

@@ -1,7 +1,7 @@
 //! The origins of acquires and blocks, for `zkcoord why`.
 
 use pyo3::prelude::*;
-use pyo3::types::PyString;
+use pyo3::types::{PyString, PyTuple};
 
 /// Announces the origin of this thread's next acquire or block.
 #[pyfunction]
@@ -11,9 +11,15 @@ pub(crate) fn set_origin(
     runner: Option<u64>,
     thread: u64,
     blocks_thread: bool,
-    scopes: Vec<u64>,
-) {
+    scopes: &Bound<'_, PyTuple>,
+) -> PyResult<()> {
     // Convert lossily, because the name of a file or a thread may have a lone surrogate.
     let (site, name) = (site.to_string_lossy().into_owned(), name.to_string_lossy());
-    zkcoord::Origin::new(site, &name, scopes).run_by(runner, thread, blocks_thread).announce();
+    zkcoord::Origin::new(site, &name, ids(scopes)?).run_by(runner, thread, blocks_thread).announce();
+    Ok(())
+}
+
+/// Returns the ids of scopes. PyO3's conversion of any sequence takes several times as long.
+pub(crate) fn ids(scopes: &Bound<'_, PyTuple>) -> PyResult<Vec<u64>> {
+    scopes.iter_borrowed().map(|scope| scope.extract()).collect()
 }

@@ -21,7 +21,7 @@ from zkcoord._operations.once import OnceFactory
 from zkcoord._operations.shards import ShardsFactory
 from zkcoord._operations.value import ValueFactory
 from zkcoord._runtime import cooperative
-from zkcoord._runtime.owner import current_task, current_thread, running_loop
+from zkcoord._runtime.owner import current_thread, number_of, running_loop, running_task
 from zkcoord.access import Access
 from zkcoord.counter import Counter
 from zkcoord.election import Election
@@ -333,7 +333,7 @@ class Client(
         """
         # Signal handlers run on the main thread, on top of whatever it was doing.
         is_main = threading.current_thread() is threading.main_thread()
-        task = current_task()
+        task = (running := running_task()) and number_of(running)
         # A handler of the event loop is a callback outside any task. Reading the stack is slow, and matters only for
         # bare guards.
         is_callback = task is None and running_loop() is not None

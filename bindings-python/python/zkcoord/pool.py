@@ -78,6 +78,6 @@ def _first_granted(mutexes: Sequence[Mutex], timeout: float | None) -> tuple[int
     # No one of the waits blocks the thread, because any other can end the call.
     with side_by_side(waits, lambda: origin.announce(site, blocks_thread=False, may_move=True)) as done:
         index = next(done)
-        guard = Guard(waits[index].result(), mutexes[index]._client)
+        guard = Guard._of(waits[index].result(), mutexes[index]._client)
     guard._is_bare = True
     return index, guard

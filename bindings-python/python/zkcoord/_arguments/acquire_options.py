@@ -26,9 +26,11 @@ def checked(
     max_hold: float | timedelta | None, max_waiters: int | None, on_queued: Callable[[int], object] | None
 ) -> _zkcoord._AcquireOptions:
     """Returns the options as the native module takes them."""
-    return {
-        "max_hold": None if max_hold is None else _arguments.seconds("max_hold", max_hold),
-        "max_waiters": None if max_waiters is None else _arguments.count("max_waiters", max_waiters),
-        "on_queued": None if on_queued is None else functions.callback("on_queued", on_queued),
-        "position": None,
-    }
+    options: _zkcoord._AcquireOptions = {}
+    if max_hold is not None:
+        options["max_hold"] = _arguments.seconds("max_hold", max_hold)
+    if max_waiters is not None:
+        options["max_waiters"] = _arguments.count("max_waiters", max_waiters)
+    if on_queued is not None:
+        options["on_queued"] = functions.callback("on_queued", on_queued)
+    return options

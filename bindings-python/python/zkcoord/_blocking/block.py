@@ -32,10 +32,10 @@ class Block(ABC, Generic[_Resource]):
     def __enter__(self) -> _Resource:
         own = loaded_exit(self)
         resource = self._acquire_for_block().__enter__()
-        self._entered.add(resource, own, threading.get_ident())
+        self._entered.add(resource, own, threading.get_ident)
         return resource
 
     @after_signals
     @own_exit
     def __exit__(self, own: Exit, *exception: object) -> None:  # noqa: PYI036 - callers do not pass `own`
-        self._entered.leave(own, threading.get_ident()).__exit__(*exception)
+        self._entered.leave(own, threading.get_ident).__exit__(*exception)

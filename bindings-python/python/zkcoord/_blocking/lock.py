@@ -19,7 +19,7 @@ from zkcoord._operations.advice import LockAdvice
 from zkcoord._operations.client import ClientOperations
 from zkcoord._runtime import cooperative
 from zkcoord._runtime.owner import running_loop
-from zkcoord._runtime.spans import Subject, Traced
+from zkcoord._runtime.spans import Subject
 from zkcoord.guard import Guard
 
 if TYPE_CHECKING:
@@ -32,7 +32,7 @@ _T = TypeVar("_T")
 class Lock(LockAdvice, Block[Guard]):
     """A lock for which ``with lock as guard:`` is short for ``with lock.acquire() as guard:``."""
 
-    _client: object
+    _client: Any
     _subject: Subject
     _capacity = 1
 
@@ -94,24 +94,24 @@ class Lock(LockAdvice, Block[Guard]):
         in_loop = (loop := running_loop()) and self._in_loop(loop, permits)
         if in_loop and timeout != 0:
             in_loop.warn_if_blocked(self._capacity)
-        if (on_queued := options["on_queued"]) is not None:
+        if (on_queued := options.get("on_queued")) is not None:
             options["on_queued"] = cooperative.callback(on_queued)
-        start_span = cast("Traced", self._client)._start_span
+        site, start_span = origin.call_site(), self._client._start_span
         if start_span is None:
-            origin.announce(origin.call_site(), blocks_thread=True)
+            runner = origin.announce(site, blocks_thread=True)
             native = wait(begin(options), cancel)
         else:
             with start_span(self._subject) as span:
-                origin.announce(origin.call_site(), blocks_thread=True)
+                runner = origin.announce(site, blocks_thread=True)
                 native = wait(begin(span.watch_queue(options)), cancel)
                 span.set_result(native)
-        guard = Guard(native, self._client)
+        guard = Guard._of(native, self._client, runner)
         if in_loop:
             in_loop.record(guard)
         return guard
 
     def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None], permits: int = 1) -> Guard | None:
-        start_span = cast("Traced", self._client)._start_span
+        start_span = self._client._start_span
         if start_span is None:
             origin.announce(origin.call_site(), blocks_thread=True)
             native = operation.wait()
@@ -122,7 +122,7 @@ class Lock(LockAdvice, Block[Guard]):
                 span.set_result(native)
         if native is None:
             return None
-        guard = Guard(native, self._client)
+        guard = Guard._of(native, self._client)
         if in_loop := (loop := running_loop()) and self._in_loop(loop, permits):
             in_loop.record(guard)
         return guard

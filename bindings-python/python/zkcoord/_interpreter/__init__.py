@@ -26,7 +26,8 @@ This decides only a message, unless the program turns warnings into errors:
 
 These decide neither an outcome nor a warning:
 
-- ``origin.py`` finds the lines that ``zkcoord why`` shows. It assumes that a code object and ``f_lasti`` fix the line.
+- ``origin.py`` and the native ``frames.rs`` find the lines that ``zkcoord why`` shows. They assume that a code object
+  and ``f_lasti`` fix the line.
 - ``methods.py`` sets asyncio's private mark of a coroutine function for mocks, which can go once we require Python
   3.12. It assumes that mock's autospec trusts ``__class__``.
 - ``secrets.py`` removes our variables from a traceback. It assumes that a cleared frame keeps its code and its line.

@@ -79,19 +79,20 @@ class Entered(dict[object, list[_Resource]]):
     The items are those of callers without a statement, by the thread or task that has called ``__enter__``.
     """
 
-    def add(self, resource: _Resource, own: Exit | None, caller: object) -> None:
+    def add(self, resource: _Resource, own: Exit | None, find_caller: Callable[[], object]) -> None:
         """Keeps the resource until the block is left."""
         if own is None:
-            self.setdefault(caller, []).append(resource)
+            self.setdefault(find_caller(), []).append(resource)
         else:
             own.resource = resource
 
-    def leave(self, own: Exit, caller: object) -> _Resource:
+    def leave(self, own: Exit, find_caller: Callable[[], object]) -> _Resource:
         """Returns what the block that is being left has entered, and removes it."""
-        if own.resource is not None:
-            resource, own.resource = own.resource, None
-            return cast("_Resource", resource)
-        callers = list(self)
+        resource: _Resource | None = own.resource
+        if resource is not None:
+            own.resource = None
+            return resource
+        caller, callers = find_caller(), list(self)
         if caller not in callers and len(callers) == 1:
             (caller,) = callers
         resources = self.get(caller)

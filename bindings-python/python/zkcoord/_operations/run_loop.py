@@ -13,7 +13,7 @@ from zkcoord._interpreter import origin
 from zkcoord._interpreter.success import JobStart
 from zkcoord._operations.guard import GuardOperations
 from zkcoord._runtime import log
-from zkcoord._runtime.owner import FunctionScope
+from zkcoord._runtime.owner import FunctionScope, new_scope
 from zkcoord.errors import Cancelled, ClosedError, LockLost, ZkcoordError
 
 _T = TypeVar("_T")
@@ -41,17 +41,17 @@ class Run(Generic[_T]):
     def start(
         self,
         offer: tuple[_zkcoord.Work, _zkcoord.Guard],
-        guard_class: Callable[[_zkcoord.Guard, object], _Guard],
+        guard_class: type[_Guard],
         fn: object,
     ) -> Call[_T, _Guard] | None:
         """Starts a piece of work. Returns ``None`` if its function ``fn`` must not be called."""
-        (work, guard), scope = offer, FunctionScope()
+        (work, guard), scope = offer, new_scope()
         # Entered first, because a signal handler may call close() as soon as the work has started.
         scope.enter()
         origin.announce(origin.definition(fn) or origin.call_site(), blocks_thread=False)
-        if work.start(scope.id):
-            return Call(self, work, guard_class(guard, self._client), scope)
-        scope.exit()
+        if work.start(scope):
+            return Call(self, work, guard_class._of(guard, self._client), scope)
+        scope.has_ended = True
         return None
 
     @contextmanager
@@ -107,7 +107,7 @@ class Call(Generic[_T, _Guard]):
             # Leave first, so that the core can tell this planned stop from a crash, which uses an attempt.
             self._run.native.leave()
         verdict, failure = self._work.complete(_outcome(error), "" if error is None else _describe(error))
-        self._scope.exit()
+        self._scope.has_ended = True
         self.guard._note_released()
         if verdict == "return":
             self._run._results.append(self.result)

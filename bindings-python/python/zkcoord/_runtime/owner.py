@@ -7,22 +7,25 @@ import sys
 import threading
 import weakref
 from contextvars import ContextVar
+from functools import partial
+from operator import attrgetter
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 if TYPE_CHECKING:
-    from asyncio import AbstractEventLoop
+    from asyncio import AbstractEventLoop, Task
 
 # Below 2^63, where the numbers of threads begin.
 _numbers = itertools.count(1)
-_owners: weakref.WeakKeyDictionary[object, int] = weakref.WeakKeyDictionary()
+# By the owner's id, because a WeakKeyDictionary is slow for something that every acquire looks up.
+_owners: dict[int, tuple[int, weakref.ref[object]]] = {}
 
 
 def number_of(owner: object) -> int:
     """Returns the number of a task or greenlet. Unlike its ``id()``, it is never used for another one."""
-    number = _owners.get(owner)
-    if number is None:
-        number = _owners[owner] = next(_numbers)
-    return number
+    entry = _owners.get(id(owner))
+    if entry is None:
+        entry = _owners[id(owner)] = next(_numbers), weakref.ref(owner, partial(_owners.pop, id(owner)))
+    return entry[0]
 
 
 def current_greenlet() -> int | None:
@@ -52,7 +55,7 @@ ANYBODY, NOBODY = number_of(_process), 0
 
 def current_thread() -> int:
     """Returns the number of the greenlet that runs this code, or else one for its thread."""
-    return current_greenlet() or _thread.number
+    return ("greenlet" in sys.modules and current_greenlet()) or _thread.number
 
 
 def running_loop() -> AbstractEventLoop | None:
@@ -62,17 +65,22 @@ def running_loop() -> AbstractEventLoop | None:
     return get() if get else None
 
 
-def current_task() -> int | None:
-    """Returns the number of the asyncio task that runs this code."""
-    task = (loop := running_loop()) and sys.modules["asyncio"].current_task(loop)
-    return number_of(task) if task else None
+def running_task() -> Task[Any] | None:
+    """Returns the asyncio task that runs this code."""
+    loop = running_loop()
+    return None if loop is None else sys.modules["asyncio"].current_task(loop)  # type: ignore[no-any-return]
+
+
+def current_runner() -> int:
+    """Returns the number of the task that runs this code, or else that of its greenlet or thread."""
+    return number_of(task) if (task := running_task()) else current_thread()
 
 
 def live_numbers() -> list[int]:
     """Returns the numbers of the threads, tasks and greenlets that have not ended."""
-    # keyrefs() makes a copy, so other threads may add to the map meanwhile.
-    runners = [reference() for reference in _owners.keyrefs()]
-    return [_owners[runner] for runner in runners if runner is not None and not _has_ended(runner)]
+    # Copy first, because other threads may add to the map meanwhile.
+    runners = [(number, reference()) for number, reference in _owners.copy().values()]
+    return [number for number, runner in runners if runner is not None and not _has_ended(runner)]
 
 
 def _has_ended(runner: Any) -> bool:  # noqa: ANN401 - a task, a greenlet or a _Life
@@ -83,10 +91,8 @@ def _has_ended(runner: Any) -> bool:  # noqa: ANN401 - a task, a greenlet or a _
 
 _scopes: ContextVar[tuple[FunctionScope, ...]] = ContextVar("zkcoord functions", default=())
 
-
-def enclosing_functions() -> list[int]:
-    """Returns the functions and blocks that the current code is a part of, even from a child task."""
-    return [scope.id for scope in _scopes.get()]
+# Returns the functions and blocks that the current code is a part of, even from a child task.
+enclosing_functions = _scopes.get
 
 
 class Ownership(NamedTuple):
@@ -95,41 +101,41 @@ class Ownership(NamedTuple):
     client: object
     path: str
     owner: int
+    # The numbers of the thread and the task in the block.
+    runner: tuple[int, int]
 
 
 def enclosing_owner(client: object, path: str) -> int | None:
     """Returns the owner of a read/write lock if the caller is inside a block of it, in the same thread and task."""
     for scope in _scopes.get():
-        held = scope._ownership
+        held = scope.ownership
         if (
             held
             and held.path == path
             and held.client is client
-            and not scope._has_ended
-            and scope._runner == _runner()
+            and not scope.has_ended
+            # A child task inherits the context, but runs concurrently.
+            and held.runner == (current_thread(), current_runner())
         ):
             return held.owner
     return None
 
 
-def _runner() -> tuple[int, int | None]:
-    """Returns the numbers of the current thread and task. A child task inherits the context, but runs concurrently."""
-    return current_thread(), current_task()
+class FunctionScope(int):
+    """The id of one call of a function, or of one block, by which :func:`enclosing_functions` knows its code."""
 
-
-class FunctionScope:
-    """Marks the code of one call of a function, or of one block, for :func:`enclosing_functions`."""
-
-    def __init__(self, ownership: Ownership | None = None) -> None:
-        self.id = next(_numbers)
-        self._ownership = ownership
-        self._runner = ownership and _runner()
-        self._has_ended = False
+    ownership: Ownership | None = None
+    # Setting this ends the scope in every context that has inherited it.
+    has_ended = False
 
     def enter(self) -> None:
         """Begins the scope in the current context."""
-        _scopes.set((*[scope for scope in _scopes.get() if not scope._has_ended], self))
+        _scopes.set((*itertools.filterfalse(_has_scope_ended, _scopes.get()), self))
 
-    def exit(self) -> None:
-        """Ends the scope, in every context that has inherited it."""
-        self._has_ended = True
+
+_has_scope_ended = attrgetter("has_ended")
+
+
+def new_scope() -> FunctionScope:
+    """Returns a scope that has not been entered."""
+    return FunctionScope(next(_numbers))

@@ -59,13 +59,12 @@ class Awaiting(Coroutine[Any, Any, _Resource], Generic[_Resource]):
             await self._entered.__aexit__(*exception)
 
 
-def is_own_task(method: Callable[..., object] | None = None) -> bool:
-    """Returns whether the running task is nothing but an :class:`Awaiting`, or a call of the async ``method``.
+def is_own_task(task: asyncio.Task[Any], method: Callable[..., object] | None = None) -> bool:
+    """Returns whether the task is nothing but an :class:`Awaiting`, or a call of the async ``method``.
 
     Nobody may ever take the result of such a task, for example if ``asyncio.wait_for`` is cancelled just as it ends.
     """
-    task = asyncio.current_task()
-    coroutine = task and task.get_coro()
+    coroutine = task.get_coro()
     if method is None:
-        return isinstance(coroutine, Awaiting)
+        return type(coroutine) is Awaiting
     return getattr(coroutine, "__qualname__", None) == method.__qualname__

@@ -31,10 +31,10 @@ class Block(ABC, Generic[_Resource]):
 
     async def _enter(self, own: Exit | None) -> _Resource:
         resource = await (await self._acquire_for_block()).__aenter__()
-        self._entered.add(resource, own, current_task())
+        self._entered.add(resource, own, current_task)
         return resource
 
     @coroutine_function
     @own_exit
     async def __aexit__(self, own: Exit, *exception: object) -> None:  # noqa: PYI036 - callers do not pass `own`
-        await self._entered.leave(own, current_task()).__aexit__(*exception)
+        await self._entered.leave(own, current_task).__aexit__(*exception)

@@ -3,31 +3,34 @@
 from __future__ import annotations
 
 from abc import abstractmethod
+from asyncio import Task
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
-from typing import Any, ParamSpec, TypeAlias, TypeVar, Unpack, cast, overload
+from typing import Any, ParamSpec, TypeAlias, TypeVar, Unpack, overload
 
 from zkcoord import _zkcoord
 from zkcoord._arguments import lock_finder
 from zkcoord._arguments.acquire_options import AcquireOptions
 from zkcoord._interpreter import origin
 from zkcoord._operations.advice import LockAdvice
-from zkcoord._runtime.owner import ANYBODY, current_task
-from zkcoord._runtime.spans import Subject, Traced
+from zkcoord._runtime.owner import ANYBODY, number_of, running_task
+from zkcoord._runtime.spans import Subject
 from zkcoord.aio._awaiting import Awaiting, is_own_task
 from zkcoord.aio._block import Block
 from zkcoord.aio._bridge import in_loop, result_of
 from zkcoord.aio._locked import Locked
+from zkcoord.aio._owner import current_task
 from zkcoord.aio.guard import Guard
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
-_Begin: TypeAlias = "Callable[[_zkcoord._AcquireOptions], _zkcoord.Op[_zkcoord.Guard]]"
+# Starts an acquire with these options, for the task with this number.
+_Begin: TypeAlias = "Callable[[_zkcoord._AcquireOptions, int], _zkcoord.Op[_zkcoord.Guard]]"
 
 
 class Lock(LockAdvice, Block[Guard]):
     """A lock for which ``async with lock as guard:`` is short for ``async with lock.acquire() as guard:``."""
 
-    _client: object
+    _client: Any
     _subject: Subject
 
     @abstractmethod
@@ -66,34 +69,31 @@ class Lock(LockAdvice, Block[Guard]):
 
     def _acquire(self, options: _zkcoord._AcquireOptions, begin: _Begin) -> Awaiting[Guard]:
         """Returns a coroutine in which the awaiting task calls ``begin``, because that task becomes the owner."""
-
-        # It takes arguments, because a closure would keep four more objects alive while the call waits.
-        async def acquire(
-            self: Lock, options: _zkcoord._AcquireOptions, begin: _Begin, creator: int | None, site: str
-        ) -> Guard:
-            if (on_queued := options["on_queued"]) is not None:
-                options["on_queued"] = in_loop(on_queued)
-            start_span = cast("Traced", self._client)._start_span
-            if start_span is None:
-                origin.announce(site, blocks_thread=False)
-                native = await result_of(begin(options))
-            else:
-                with start_span(self._subject) as span:
-                    origin.announce(site, blocks_thread=False)
-                    native = await result_of(begin(span.watch_queue(options)))
-                    span.set_result(native)
-            guard = Guard(native, self._client)
-            if is_own_task():
-                native.name_acquirer(creator or ANYBODY)  # this task ends now, as under asyncio.wait_for
-            else:
-                guard._is_bare = True
-            return guard
-
         # Take the site now, because `wait_for` may run the coroutine in a task that has no frame of the program.
-        return Awaiting(acquire(self, options, begin, current_task(), origin.call_site()))
+        return Awaiting(self._wait_for_lock(options, begin, running_task(), origin.call_site()))
+
+    async def _wait_for_lock(
+        self, options: _zkcoord._AcquireOptions, begin: _Begin, creator: Task[Any] | None, site: str
+    ) -> Guard:
+        if (on_queued := options.get("on_queued")) is not None:
+            options["on_queued"] = in_loop(on_queued)
+        task, start_span = current_task(), self._client._start_span
+        if start_span is None:
+            owner = origin.announce(site, False, task)
+            native = await result_of(begin(options, owner))
+        else:
+            with start_span(self._subject) as span:
+                owner = origin.announce(site, False, task)
+                native = await result_of(begin(span.watch_queue(options), owner))
+                span.set_result(native)
+        if is_own_task(task):  # it ends now, as under asyncio.wait_for
+            return Guard._of(native, self._client, number_of(creator) if creator else ANYBODY)
+        guard = Guard._of(native, self._client, owner)
+        guard._is_bare = True
+        return guard
 
     async def _try_acquire(self, operation: _zkcoord.Op[_zkcoord.Guard | None]) -> Guard | None:
-        start_span = cast("Traced", self._client)._start_span
+        start_span = self._client._start_span
         if start_span is None:
             origin.announce(origin.call_site(), blocks_thread=False)
             native = await result_of(operation)
@@ -104,8 +104,8 @@ class Lock(LockAdvice, Block[Guard]):
                 span.set_result(native)
         if native is None:
             return None
-        guard = Guard(native, self._client)
-        if is_own_task(self.try_acquire):
+        guard = Guard._of(native, self._client)
+        if is_own_task(current_task(), self.try_acquire):
             native.name_acquirer(ANYBODY)
         else:
             guard._is_bare = True

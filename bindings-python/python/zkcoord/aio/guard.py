@@ -12,7 +12,7 @@ from zkcoord._interpreter.bare_guards import ends_bare_guard
 from zkcoord._operations.block_exit import EXIT_TIMEOUT, exiting_block
 from zkcoord._operations.guard import GuardOperations, LostOperations
 from zkcoord.aio._bridge import LossListener, in_loop, result_of
-from zkcoord.aio._owner import owner
+from zkcoord.aio._owner import current_task
 from zkcoord.aio.cancel_on_loss import CancelOnLoss
 from zkcoord.errors import AcquireTimeout, ForkedError, ZkcoordError
 
@@ -140,7 +140,7 @@ class Guard(GuardOperations):
 
     @ends_bare_guard
     async def __aenter__(self) -> Self:
-        self._start_block(owner())
+        self._start(current_task())
         return self
 
     async def __aexit__(self, kind: object = None, *_: object) -> None:

@@ -41,7 +41,7 @@ class MultiMutex(RecipeWithStats[_zkcoord.MultiMutex], Lock):
         <zkcoord.aio.Mutex.acquire>`.
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
-        return self._acquire(given, lambda options: self._native.acquire(limit, options, owner()))
+        return self._acquire(given, lambda options, task: self._native.acquire(limit, options, task))
 
     async def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires all the mutexes if all of them are free. Returns ``None`` if one is not."""

@@ -45,7 +45,7 @@ class Mutex(MutexOperations, Lock):
                 await write_report(fence=guard.token)
         """
         given, limit = checked(max_hold, max_waiters, on_queued), _arguments.timeout(timeout)
-        return self._acquire(given, lambda options: self._for_call().acquire(limit, options, owner()))
+        return self._acquire(given, lambda options, task: self._for_call().acquire(limit, options, task))
 
     async def try_acquire(self, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires the lock if it is free. Returns ``None`` if it is not. As :meth:`zkcoord.Mutex.try_acquire`.

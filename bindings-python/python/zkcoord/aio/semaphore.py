@@ -45,7 +45,7 @@ class Semaphore(SemaphoreOperations, Lock):
         given = checked(max_hold, max_waiters, on_queued)
         wanted, limit = _arguments.count("permits", permits), _arguments.timeout(timeout)
         self._native.check(wanted)
-        return self._acquire(given, lambda options: self._native.acquire(wanted, limit, options))
+        return self._acquire(given, lambda options, _: self._native.acquire(wanted, limit, options))
 
     async def try_acquire(self, permits: int = 1, timeout: float | timedelta | None = None) -> Guard | None:
         """Acquires ``permits`` if they are free and nobody waits before. Returns ``None`` otherwise."""
