@@ -54,12 +54,15 @@ export function options<T extends object>(
 ): T | Record<keyof T, undefined> {
   if (value === undefined) return {} as Record<keyof T, undefined>
   if (typeof value !== 'object' || value === null) throw invalid(argument, value, 'must be an object')
-  if (value instanceof AbortSignal) return options({ signal: value } as T, names, argument)
-  // These have no properties to refuse, so they would pass for empty options.
-  if (isDate(value) || isMap(value) || isPromise(value) || isTemporalDuration(value))
-    throw invalid(argument, value.constructor, 'must be a plain object')
-  for (const [name, given] of Object.entries(value)) {
-    if (given === undefined || names.includes(name as never)) continue
+  // The checks for other kinds of objects are native calls, which cost more than all the rest.
+  if (Object.getPrototypeOf(value) !== Object.prototype) {
+    if (value instanceof AbortSignal) return options({ signal: value } as T, names, argument)
+    // These have no properties to refuse, so they would pass for empty options.
+    if (isDate(value) || isMap(value) || isPromise(value) || isTemporalDuration(value))
+      throw invalid(argument, value.constructor, 'must be a plain object')
+  }
+  for (const name of Object.keys(value) as (keyof T & string)[]) {
+    if (names.includes(name) || value[name] === undefined) continue
     // The message does not show the value, which may be a password.
     const message = `${argument}.${name}: there is no such option; the options are ${names.join(', ')}`
     throw argumentError(message, { name: `${argument}.${name}`, kind: 'value' })

@@ -83,6 +83,11 @@ export function unwrap<T>(outcome: Outcome<T>): T {
   throw toError(outcome, unwrap)
 }
 
+/** @internal */
+export function throwIfFailed(failure: Failure | null): void {
+  if (failure) throw toError(failure, throwIfFailed)
+}
+
 const byCode = new Map<string, (typeof errorClasses)[number]>(errorClasses.map((Class) => [new Class().code, Class]))
 
 /**

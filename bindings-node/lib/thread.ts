@@ -12,10 +12,14 @@ import { withoutBigints } from './json.js'
  * @internal
  */
 export function bindToThread(object: object, facts?: object): void {
-  // One by one, because merging the descriptors for `defineProperties` takes three times as long, for every handle.
-  Object.defineProperty(object, 'thread', BOUND.thread)
-  Object.defineProperty(object, 'toJSON', BOUND.toJSON)
-  Object.defineProperty(object, inspect.custom, BOUND[inspect.custom])
+  // Assign where possible, because each `defineProperty` is a call into the runtime, for every guard.
+  const bound = object as Bound
+  bound.thread = REFUSAL
+  bound.toJSON = toJSON
+  if (!(inspect.custom in object)) {
+    const home: object = object.constructor === Object ? object : Object.getPrototypeOf(object)
+    Object.defineProperty(home, inspect.custom, { value: show })
+  }
   if (facts) Object.defineProperty(object, FACTS, { value: facts })
 }
 
@@ -29,21 +33,14 @@ const REFUSAL = Symbol(
     'call connect() in the worker, or send the token',
 )
 
-const BOUND = {
-  thread: { enumerable: true, value: REFUSAL },
-  toJSON: {
-    // So that a copy such as `{ ...guard, host }` has it too, for which JSON would fail with its token.
-    enumerable: true,
-    value(this: Bound): object {
-      return withoutBigints(factsOf(this))
-    },
-  },
-  [inspect.custom]: {
-    value(this: Bound, _depth: number, options: object): string {
-      const shown = inspect(factsOf(this), options)
-      return this.constructor === Object ? shown : `${this.constructor.name} ${shown}`
-    },
-  },
+/** An enumerable property, so that a copy such as `{ ...guard, host }` has it too, for which JSON would fail with its token. */
+function toJSON(this: Bound): object {
+  return withoutBigints(factsOf(this))
+}
+
+function show(this: Bound, _depth: number, options: object): string {
+  const shown = inspect(factsOf(this), options)
+  return this.constructor === Object ? shown : `${this.constructor.name} ${shown}`
 }
 
 // Reading a guard's signal counts as listening for its loss, which logging the guard must not.

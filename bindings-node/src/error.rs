@@ -13,6 +13,11 @@ impl<T> Outcome<T> {
     pub(crate) fn attempt(body: impl FnOnce() -> zkcoord::Result<T>) -> Outcome<T> {
         Outcome(body())
     }
+
+    /// Makes an outcome only of an error, which spares a frequent call an object.
+    pub(crate) fn failure(result: zkcoord::Result<T>) -> Option<Outcome<T>> {
+        result.is_err().then_some(Outcome(result))
+    }
 }
 
 impl<T: ToNapiValue> ToNapiValue for Outcome<T> {
