@@ -197,7 +197,7 @@ def other_host(sandbox: Sandbox) -> Callable[[], None]:
 
 CELERY_TASKS = """
 app.conf.broker_transport_options = dict(data_folder_in="queue", data_folder_out="queue", polling_interval=0.1)
-# kombu's reader can take a file before it is written, and then ends the worker. So move each message in when it is complete.
+# kombu can read a file before it is written, which ends the worker. So move each message in when it is complete.
 import kombu.transport.filesystem as filesystem, pathlib, tempfile
 def put(channel, *arguments, write=filesystem.Channel._put, **keywords):
     channel.data_folder_out = tempfile.mkdtemp(dir=".")
