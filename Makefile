@@ -1,6 +1,6 @@
 # `make` lists the targets. They install what is missing first, and say so.
 
-suites := house rust rustdoc c headers libzkcoord runtimes python tooz node packages publishing releases plain languages prometheus transactions oldest threads simulation grid
+suites := house rust rustdoc c headers libzkcoord runtimes python tooz node packages publishing releases plain languages prometheus transactions oldest threads simulation grid calls
 
 .DEFAULT_GOAL := help
 .PHONY: help setup demo test check test-full lint format docs guide $(suites) lib install uninstall dist bench bench-quick bench-counts matrix platforms simulate costs faults fuzz clean
@@ -53,6 +53,7 @@ oldest:       ## Run the recipes for frameworks with the oldest versions that th
 threads:      ## Run the threads of the core in many orders, under shuttle
 simulation:   ## Run the core under the faults of fixed seeds, on virtual time
 grid:         ## Compare the cost of simulated outages with that of the last release
+calls:        ## Compare the calls of an operation in Python and Node with those of the last release
 $(suites): setup
 	@.ci/suites/$@.sh
 

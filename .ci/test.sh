@@ -16,7 +16,7 @@ source "$(dirname "${BASH_SOURCE[0]}")/common.sh"
 # alone at the end. Those that share a build come later than the one that makes it. Each of them is in a part of the full tier too.
 queue=(
     simulation "rust slow" "python slow" "python quick" "rust quick" "c slow" lint "node quick" releases "python newest" libzkcoord
-    grid "simulation compare" "python check" "node slow" rustdoc "c quick" "languages quick" "node check" house demo
+    grid "simulation compare" "python check" "node slow" rustdoc "c quick" "languages quick" "node check" calls house demo
 )
 
 # run_queue GREP_ARGUMENT...: runs the suites that match. Those with servers wait for much of their time, so three run side by side.
@@ -51,7 +51,7 @@ full_searches() {
     suites 1 "rust check"
     # Alone, because a program that waits for a processor under valgrind loses its leases.
     suites 1 "c valgrind" campaign
-    suites 2 simulation fuzz threads grid "simulation compare"
+    suites 2 simulation fuzz threads grid "simulation compare" calls
 }
 
 full_releases() { suites 1 releases; }

@@ -41,7 +41,7 @@ fix_rust() { format_rust; }
 check_python() {
     python_files | xargs ruff check --quiet --config $settings &&
         python_files | xargs ruff format --quiet --check --config $settings &&
-        mypy --config-file $settings bindings-python/{python,tests/typing} examples/{*,everyday/*,tutorial/shop,paid_api/gateway,plans/usage}.py benches/batch.py &&
+        mypy --config-file $settings bindings-python/{python,tests/typing} examples/{*,everyday/*,tutorial/shop,paid_api/gateway,plans/usage}.py benches/{batch,calls/count}.py &&
         pyright bindings-python/python/zkcoord bindings-python/tests/typing &&
         PYTHONPATH=bindings-python/python pyright --verifytypes zkcoord --ignoreexternal | grep -v '^   zkcoord'
 }
