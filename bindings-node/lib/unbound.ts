@@ -34,7 +34,9 @@ export function explainUnbound(Class: { prototype: object; name: string }): void
  */
 export function bindMethods<T extends object>(object: T, names: readonly (keyof T & string)[]): void {
   for (const name of names) {
-    const value = (object[name] as () => unknown).bind(object)
+    // A closure, because `bind` is slow for a function whose name was defined afterwards.
+    const method = object[name] as (...args: unknown[]) => unknown
+    const value = (...args: unknown[]) => method.apply(object, args)
     Object.defineProperty(object, name, { value, configurable: true, writable: true })
   }
 }
