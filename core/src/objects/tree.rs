@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::join;
 use futures_util::stream::{self, StreamExt};
 
 use super::Depth;
@@ -211,7 +212,7 @@ pub(super) async fn read(
     let mut level = vec![(0, root.to_owned())];
     while !level.is_empty() {
         let all = depth.is_some_and(|depth| depth == Depth::All || nodes.is_empty());
-        let groups = level.chunks(group).map(|paths| read_group(link, paths, group));
+        let groups = level.chunks(group).map(|paths| read_group(link, paths));
         let mut groups = stream::iter(groups.collect::<Vec<_>>()).buffered(MAX_IN_FLIGHT / group);
         let mut found = Vec::with_capacity(level.len());
         while let Some(group) = groups.next().await {
@@ -254,12 +255,14 @@ type Answer = (usize, Node, Vec<String>);
 
 /// Reads the data and the names of the children of several nodes, in one request if the server can do so. Nodes that have been
 /// deleted are left out.
-async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Result<Vec<Answer>, Fault> {
+async fn read_group(link: &Link, paths: &[(usize, String)]) -> Result<Vec<Answer>, Fault> {
     let reads: Vec<_> = paths.iter().flat_map(|(_, path)| [Read::Data(path), Read::Children(path)]).collect();
-    // Don't use a multi-read if `group` is 1. That marks a retry after a response that may have been too long, and only a
-    // separate listing can report that a node has too many children.
-    let together =
-        if group > 1 { link.read_all(&reads).await } else { Err(Fault::Refused(Refusal::Unimplemented)) };
+    // Don't use a multi-read for one node. A link's first waits for all other requests, which costs a command a round trip. And on a
+    // retry after a response that may have been too long, only a separate listing can report that a node has too many children.
+    let together = match paths.len() {
+        1 => Err(Fault::Refused(Refusal::Unimplemented)),
+        _ => link.read_all(&reads).await,
+    };
     let answers: Vec<_> = match together {
         Ok(found) => {
             let mut found = found.into_iter();
@@ -270,7 +273,7 @@ async fn read_group(link: &Link, paths: &[(usize, String)], group: usize) -> Res
         Err(Fault::Refused(_)) => {
             let mut answers = Vec::with_capacity(paths.len());
             for (_, path) in paths {
-                answers.push((link.get(path).await, link.children(path).await));
+                answers.push(join(link.get(path), link.children(path)).await);
             }
             answers
         }
