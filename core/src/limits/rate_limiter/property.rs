@@ -15,11 +15,11 @@ fn requests() -> [Request; 6] {
     let other = Limit::new(2, Duration::from_secs(60)).expect("a valid limit");
     let request = |command, limit, made| Request::new(command, Offer { limit, made });
     let take = |limit, made| {
-        let demands = (0..4).map(|ticket| Demand {
-            ticket,
+        let demands = (0..4).map(|serial| Demand {
+            serial,
             permits: 2,
             wait_limit: WaitLimit::Endless,
-            is_deferrable: ticket > 1,
+            is_deferrable: serial > 1,
         });
         Request { demands: demands.collect(), quota: 6, ..request(Command::Reserve, limit, made) }
     };
@@ -71,7 +71,7 @@ pub(crate) mod pool {
     /// Returns the plan of a client that has drawn `ticket` from this pool, beside a node with one permit.
     fn plan(pool: Pool, ticket: i64) -> Result<Plan> {
         let offer = Offer { limit: Limit::new(100, Duration::from_secs(1))?, made: BootInstant::BOOT };
-        let demand = Demand { ticket: 0, permits: 1, wait_limit: WaitLimit::Endless, is_deferrable: false };
+        let demand = Demand { serial: 0, permits: 1, wait_limit: WaitLimit::Endless, is_deferrable: false };
         let request = Request { demands: vec![demand], quota: 1, ..Request::new(Command::Reserve, offer) };
         let mut node = Reservations::default();
         node.apply(&request, NOW, Instant::now(), BootInstant::now())?;

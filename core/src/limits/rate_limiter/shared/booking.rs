@@ -23,7 +23,7 @@ const LOOP_PREFETCH_AHEAD: i64 = 1_000_000;
 #[derive(Default)]
 pub(super) struct Bookings {
     pub(super) slots: Vec<Slot>,
-    /// The tickets of the demands that would be met too late.
+    /// The serials of the demands that would be met too late.
     pub(super) refused: Vec<u64>,
     pub(super) deferred: Option<Deferred>,
 }
@@ -89,7 +89,7 @@ impl Booker<'_> {
             let from =
                 if demand.permits > limit.burst { i64::MAX } else { self.node.free_from(demand.permits) };
             if from == i64::MAX || demand.wait_limit.is_over_at(from, now, instant) {
-                self.bookings.refused.push(demand.ticket);
+                self.bookings.refused.push(demand.serial);
                 continue;
             }
             if from > now.latest {
@@ -102,15 +102,15 @@ impl Booker<'_> {
                 // Keep the slots of those ahead, because this caller needs a slot and may not overtake them.
                 undo = None;
             } else if undo.is_none() && !self.may_book_estimate(from, request.turn.filter(|_| index == 0)) {
-                undo = Some((self.node.clone(), self.bookings.slots.clone(), demand.ticket, from));
+                undo = Some((self.node.clone(), self.bookings.slots.clone(), demand.serial, from));
             }
             self.enqueue(demand.permits, from, demand.is_deferrable && undo.is_none());
         }
-        let Some((node, slots, ticket, from)) = undo else { return quota.is_some() };
+        let Some((node, slots, serial, from)) = undo else { return quota.is_some() };
         let if_booked = Box::new(std::mem::replace(self.node, node));
         let wait = Duration::from_micros(from.abs_diff(now.latest));
         self.bookings.slots = slots;
-        self.bookings.deferred = Some(Deferred { ticket, from, wait, if_booked });
+        self.bookings.deferred = Some(Deferred { serial, from, wait, if_booked });
         false
     }
 

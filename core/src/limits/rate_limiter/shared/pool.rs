@@ -100,7 +100,7 @@ impl Snapshot {
             if from <= now.latest || !request.demands.iter().all(is_late) {
                 return Ok(Plan::Draw);
             }
-            let refused = request.demands.iter().map(|demand| demand.ticket).collect();
+            let refused = request.demands.iter().map(|demand| demand.serial).collect();
             return Ok(Plan::Answer(RequestOutcome { slots: Vec::new(), refused, reservations, ..expected }));
         };
         let is_open = |entry: &Entry| draw.time <= entry.closes;
@@ -211,7 +211,7 @@ fn refused(demands: &[Demand], slots: &[Slot], now: LeaderTimeRange, instant: In
         WaitLimit::None => *from > now.latest + micros(try_patience(now)),
         wait_limit => wait_limit.is_over_at(*from, now, instant),
     };
-    demands.iter().zip(starts).filter(is_late).map(|(demand, _)| demand.ticket).collect()
+    demands.iter().zip(starts).filter(is_late).map(|(demand, _)| demand.serial).collect()
 }
 
 impl Pool {

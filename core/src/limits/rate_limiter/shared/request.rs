@@ -42,7 +42,7 @@ pub(crate) fn micros(duration: Duration) -> i64 {
 /// One waiter's request for permits.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Demand {
-    pub(crate) ticket: u64,
+    pub(crate) serial: u64,
     pub(crate) permits: u64,
     pub(crate) wait_limit: WaitLimit,
     /// `true` if the permits are an estimate, and the caller has time to ask again (`estimates.rs`).
@@ -52,7 +52,7 @@ pub(crate) struct Demand {
 /// A demand that was neither met nor refused. The same goes for those behind it.
 #[derive(Debug)]
 pub(crate) struct Deferred {
-    pub(crate) ticket: u64,
+    pub(crate) serial: u64,
     /// When its slot would have begun.
     pub(crate) from: i64,
     /// The time until then.
@@ -168,7 +168,7 @@ impl Request {
 #[derive(Debug)]
 pub(crate) struct RequestOutcome {
     pub(crate) slots: Vec<Slot>,
-    /// The tickets of the demands that would be met too late, in ascending order.
+    /// The serials of the demands that would be met too late, in ascending order.
     pub(crate) refused: Vec<u64>,
     pub(crate) deferred: Option<Deferred>,
     /// The state of the node after the request was applied.

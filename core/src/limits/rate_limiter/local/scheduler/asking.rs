@@ -133,15 +133,15 @@ impl Scheduler {
         instant: Instant,
         verdicts: &mut Vec<(Caller, Verdict)>,
     ) -> Vec<Demand> {
-        let first = self.waiters.get(covered).map_or(u64::MAX, |first| first.ticket);
+        let first = self.waiters.get(covered).map_or(u64::MAX, |first| first.serial);
         let is_tried = |waiter: &Waiter| waiter.wait_limit == WaitLimit::None && waiter.tries >= MAX_TRIES;
-        self.refuse(|waiter| waiter.ticket >= first && is_tried(waiter), verdicts);
+        self.refuse(|waiter| waiter.serial >= first && is_tried(waiter), verdicts);
         let waiters = self.waiters.range_mut(covered..).take(MAX_DEMANDS);
         let demand = |waiter: &mut Waiter| {
             waiter.tries += 1;
             let is_deferrable = waiter.is_deferrable(&self.limit, instant);
             Demand {
-                ticket: waiter.ticket,
+                serial: waiter.serial,
                 permits: waiter.permits,
                 wait_limit: waiter.wait_limit,
                 is_deferrable,

@@ -15,7 +15,7 @@ use crate::util::time::Instant;
 
 #[derive(Debug)]
 pub(super) struct Deferral {
-    ticket: u64,
+    serial: u64,
     /// The start of the earliest slot that the waiter was denied.
     pub(super) turn: i64,
     /// When to ask again. `None` means at once.
@@ -41,11 +41,11 @@ impl Scheduler {
     /// Notes that the node has deferred a waiter, and schedules the next poll (step 1). `random` is in `0.0..1.0`.
     pub(super) fn defer(
         &mut self,
-        Deferred { ticket, from, wait, if_booked }: Deferred,
+        Deferred { serial, from, wait, if_booked }: Deferred,
         instant: Instant,
         random: f64,
     ) {
-        let before = self.deferral.take().filter(|before| before.ticket == ticket);
+        let before = self.deferral.take().filter(|before| before.serial == serial);
         let beyond_window = wait.saturating_sub(Duration::from_micros(self.limit.length().unsigned_abs()));
         let interval = (beyond_window / 4).clamp(self.limit.poll_interval(), REFRESH_INTERVAL * 4 / 5);
         // Add jitter, or the same client would always be the first to see free permits.
@@ -56,21 +56,21 @@ impl Scheduler {
             interval = interval.min(wait.saturating_sub(self.limit.poll_interval() / 2));
         }
         let next_poll = Some(instant + interval);
-        self.deferral = Some(Box::new(Deferral { ticket, turn, next_poll, if_booked }));
+        self.deferral = Some(Box::new(Deferral { serial, turn, next_poll, if_booked }));
     }
 
     /// Ends the deferral unless it concerns the first waiter that has no permits.
     pub(super) fn prune_deferral(&mut self) {
         if let Some(deferral) = &self.deferral
-            && self.waiters.get(self.covered()).is_none_or(|first| first.ticket != deferral.ticket)
+            && self.waiters.get(self.covered()).is_none_or(|first| first.serial != deferral.serial)
         {
             self.deferral = None;
         }
     }
 
     pub(super) fn deferred_waiter(&self) -> Option<&Waiter> {
-        let ticket = self.deferral.as_ref()?.ticket;
-        let index = self.waiters.binary_search_by_key(&ticket, |waiter| waiter.ticket).ok()?;
+        let serial = self.deferral.as_ref()?.serial;
+        let index = self.waiters.binary_search_by_key(&serial, |waiter| waiter.serial).ok()?;
         self.waiters.get(index).filter(|waiter| !waiter.caller.has_gone())
     }
 
@@ -103,10 +103,10 @@ impl Scheduler {
             ahead += waiter.permits;
             ahead - waiter.permits <= self.quota()
         });
-        let first = self.deferral.as_ref().map_or(0, |deferral| deferral.ticket);
+        let first = self.deferral.as_ref().map_or(0, |deferral| deferral.serial);
         within_quota.any(|waiter| {
             let is_patient = waiter.caller.reserves() && waiter.wait_limit == WaitLimit::Endless;
-            waiter.ticket > first && waiter.tries == 0 && !is_patient
+            waiter.serial > first && waiter.tries == 0 && !is_patient
         })
     }
 }

@@ -27,7 +27,7 @@ impl Scheduler {
             None => (instant, self.limit.length()),
         };
         let until = since.checked_add(Duration::from_micros(left.try_into().ok()?))?;
-        let (call_limits, history) = (self.call_limits.without_tickets(), self.history.clone());
+        let (call_limits, history) = (self.call_limits.without_serials(), self.history.clone());
         (until > instant).then_some(IdleState { offer, call_limits, history, until })
     }
 

@@ -46,7 +46,7 @@ const MAX_HORIZON: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 struct Waiter {
-    ticket: u64,
+    serial: u64,
     permits: u64,
     wait_limit: WaitLimit,
     /// The number of requests that asked for these permits.
@@ -106,7 +106,7 @@ pub(super) struct Scheduler {
     /// Permits are prefetched only if they become free within this many microseconds. The value is random, up to [`horizon`], so
     /// that the clients do not all send their requests at once.
     lookahead: i64,
-    next_ticket: u64,
+    next_serial: u64,
     /// The time at which permits were reserved last.
     served: Option<Instant>,
     /// `true` while a request is pending.
@@ -138,7 +138,7 @@ impl Scheduler {
             last_known: None,
             slot_length: limit.slot_length(),
             lookahead: horizon(&limit),
-            next_ticket: 0,
+            next_serial: 0,
             served: None,
             has_request: false,
             has_driver: false,
@@ -205,9 +205,9 @@ impl Scheduler {
 
     /// Adds a caller to the waiters.
     pub(super) fn enqueue(&mut self, permits: u64, wait_limit: WaitLimit, caller: Caller) {
-        let ticket = self.next_ticket;
-        self.next_ticket += 1;
-        self.waiters.push_back(Waiter { ticket, permits, wait_limit, tries: 0, caller });
+        let serial = self.next_serial;
+        self.next_serial += 1;
+        self.waiters.push_back(Waiter { serial, permits, wait_limit, tries: 0, caller });
     }
 
     /// Returns whether and how to wake the driver after a call. `waits` tells whether its caller was enqueued.
@@ -236,9 +236,9 @@ impl Scheduler {
         self.prune_deferral();
         if now.leader.is_some_and(|leader| self.is_next_slot_in_future(leader)) {
             self.refuse(|waiter| waiter.wait_limit == WaitLimit::None, &mut verdicts);
-        } else if let Some(ticket) = self.deferred_waiter().map(|waiter| waiter.ticket) {
+        } else if let Some(serial) = self.deferred_waiter().map(|waiter| waiter.serial) {
             self.refuse(
-                |waiter| waiter.wait_limit == WaitLimit::None && waiter.ticket > ticket,
+                |waiter| waiter.wait_limit == WaitLimit::None && waiter.serial > serial,
                 &mut verdicts,
             );
         }
@@ -285,7 +285,7 @@ impl Scheduler {
                 self.update_state(reservations, decided, &mut verdicts);
                 // A waiter beyond the burst has either failed just now, or fits an offer that has become looser, and asks again.
                 let is_refused = |waiter: &Waiter| {
-                    waiter.permits <= burst && refused.binary_search(&waiter.ticket).is_ok()
+                    waiter.permits <= burst && refused.binary_search(&waiter.serial).is_ok()
                 };
                 self.refuse(is_refused, &mut verdicts);
                 if let Some(deferred) = deferred {

@@ -18,9 +18,9 @@ const MIN_RETURNS: u8 = 3;
 /// The limits of the calls that had numbers of their own.
 #[derive(Clone, Debug, Default)]
 pub(super) struct CallLimits {
-    /// The limit of the last call, and the first ticket that was issued under it.
+    /// The limit of the last call, and the first serial that was issued under it.
     last: Option<(Limit, u64)>,
-    /// Earlier limits whose callers may still wait, with their tickets.
+    /// Earlier limits whose callers may still wait, with their serials.
     earlier: Vec<(Limit, Range<u64>)>,
     /// The limits with other periods that the calls have left lately, and when.
     left: Vec<(Limit, BootInstant)>,
@@ -29,8 +29,8 @@ pub(super) struct CallLimits {
 }
 
 impl CallLimits {
-    /// Returns these limits for a scheduler that has issued no tickets.
-    pub(super) fn without_tickets(&self) -> CallLimits {
+    /// Returns these limits for a scheduler that has issued no serials.
+    pub(super) fn without_serials(&self) -> CallLimits {
         CallLimits { last: self.last.map(|(limit, _)| (limit, 0)), earlier: Vec::new(), ..self.clone() }
     }
 }
@@ -56,10 +56,10 @@ impl Scheduler {
             return;
         }
         let calls = &mut self.call_limits;
-        let (last, first) = *calls.last.get_or_insert((limit, self.next_ticket));
+        let (last, first) = *calls.last.get_or_insert((limit, self.next_serial));
         if last != limit {
-            calls.earlier.push((last, first..self.next_ticket));
-            calls.last = Some((limit, self.next_ticket));
+            calls.earlier.push((last, first..self.next_serial));
+            calls.last = Some((limit, self.next_serial));
         }
         calls.left.retain(|(_, since)| since.until(now()) < OFFER_LIFETIME);
         if last.given_per() != limit.given_per() {
@@ -77,9 +77,9 @@ impl Scheduler {
     /// Adapts the offer to the calls. A change of the limit counts as made `now`.
     pub(in crate::limits::rate_limiter) fn update_offer(&mut self, now: impl FnOnce() -> BootInstant) {
         let Some((last, _)) = self.call_limits.last else { return };
-        self.call_limits.earlier.retain(|(_, tickets)| {
-            let first = self.waiters.partition_point(|waiter| waiter.ticket < tickets.start);
-            self.waiters.get(first).is_some_and(|waiter| tickets.contains(&waiter.ticket))
+        self.call_limits.earlier.retain(|(_, serials)| {
+            let first = self.waiters.partition_point(|waiter| waiter.serial < serials.start);
+            self.waiters.get(first).is_some_and(|waiter| serials.contains(&waiter.serial))
         });
         let CallLimits { earlier, left, returns, .. } = &self.call_limits;
         let in_use = left.iter().filter(|_| *returns >= MIN_RETURNS).map(|(limit, _)| *limit);

@@ -17,7 +17,7 @@ fn interleave(seed: u64) -> u64 {
     let mut random = fastrand::Rng::with_seed(seed);
     let limit = Limit::new(random.choice([40, 100, 1000]).unwrap(), Duration::from_secs(1)).unwrap();
     let request = |wait_limit| Request {
-        demands: vec![Demand { ticket: 0, permits: 1, wait_limit, is_deferrable: false }],
+        demands: vec![Demand { serial: 0, permits: 1, wait_limit, is_deferrable: false }],
         quota: 1,
         slot_length: 24_000,
         ..Request::new(Command::Reserve, Offer { limit, made: BootInstant::BOOT })

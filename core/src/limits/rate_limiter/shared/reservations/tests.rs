@@ -53,8 +53,8 @@ impl Node {
 
 pub(super) fn request(demands: &[u64], slot_length: i64) -> Request {
     let demands = demands.iter().enumerate();
-    let demand = |(ticket, permits): (usize, &u64)| Demand {
-        ticket: ticket as u64,
+    let demand = |(serial, permits): (usize, &u64)| Demand {
+        serial: serial as u64,
         permits: *permits,
         wait_limit: WaitLimit::Endless,
         is_deferrable: false,
