@@ -58,8 +58,6 @@ mod run_loops;
 mod rw_lock;
 mod sasl;
 mod scenarios;
-mod seat_costs;
-mod seats;
 mod semaphore;
 mod semaphore_passing;
 mod semaphore_together;
@@ -69,6 +67,8 @@ mod spans;
 mod stats;
 mod stored;
 mod striped_counter;
+mod succession;
+mod succession_costs;
 mod sweep;
 #[cfg(feature = "tls")]
 mod tls;

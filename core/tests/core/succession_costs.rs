@@ -1,9 +1,9 @@
-//! The requests with which a mutex passes from one task of a client to the next. `seats.rs` tests that it does so correctly.
+//! The requests with which a mutex passes from one task of a client to the next. `succession.rs` tests that it does so correctly.
 
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-use crate::seats::queue;
+use crate::succession::queue;
 use crate::support::{Sandbox, TIMEOUT, granted, while_paused};
 use zkcoord::{AcquireOptions, Guard, Mutex, Op};
 use zkcoord_testkit::{self as kit};
