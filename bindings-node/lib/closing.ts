@@ -50,13 +50,11 @@ export async function throwAfterClose(error: unknown, { deadline, signal }: Limi
   if (!(error instanceof ClosedError) || !isClosing() || enclosingFunctions().length > 0) throw error
   signal?.throwIfAborted()
   const remaining = Math.max(0, (deadline ?? Infinity) - performance.now())
-  let timer: NodeJS.Timeout | undefined
-  let unsubscribe: (() => void) | undefined
-  const hasTimedOut = await new Promise<boolean>((resolve) => {
-    void Promise.all(closes).then(() => resolve(false))
-    if (remaining <= LONGEST_TIMER) timer = setTimeout(resolve, remaining, true)
-    unsubscribe = signal && onAbort(signal, () => resolve(false))
-  })
+  const { promise, resolve } = Promise.withResolvers<boolean>()
+  void Promise.all(closes).then(() => resolve(false))
+  const timer = remaining <= LONGEST_TIMER ? setTimeout(resolve, remaining, true) : undefined
+  const unsubscribe = signal && onAbort(signal, () => resolve(false))
+  const hasTimedOut = await promise
   clearTimeout(timer)
   unsubscribe?.()
   signal?.throwIfAborted()

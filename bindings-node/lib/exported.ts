@@ -46,8 +46,7 @@ export class Clients {
     const isRemoved = !this.#registered.has(client)
     const isLast = isRemoved || client.state === 'closed'
     if (isLast) this.#open.delete(client)
-    const previous = this.#previous.get(client) ?? new Map<string, Series>()
-    this.#previous.set(client, previous)
+    const previous = this.#previous.getOrInsertComputed(client, () => new Map())
     for (const metric of client.metrics().metrics) {
       const sums = this.#totals.get(metric.name)?.sums ?? new Map<string, Series>()
       this.#totals.set(metric.name, { metric, sums })

@@ -161,8 +161,7 @@ export class MissGuard {
 
 /** Runs the wait of a call for a key, with the values that other calls find meanwhile. */
 async function withValues<T>(name: string, wait: (values: Waiting['values']) => Promise<T>): Promise<T> {
-  const here = waiting.get(name) ?? { calls: new Set(), values: new Map() }
-  waiting.set(name, here)
+  const here = waiting.getOrInsertComputed(name, () => ({ calls: new Set(), values: new Map() }))
   const { calls, values } = here
   const number = ++latest
   calls.add(number)

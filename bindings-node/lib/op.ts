@@ -53,10 +53,8 @@ export async function settle<T>(
  */
 export async function settleOrLeave<T>(pending: Pending<T>, signal: AbortSignal | undefined): Promise<T> {
   signal?.throwIfAborted()
-  let unsubscribe: (() => void) | undefined
-  const aborted = new Promise<undefined>((resolve) => {
-    unsubscribe = signal && onAbort(signal, () => resolve(undefined))
-  })
+  const { promise: aborted, resolve } = Promise.withResolvers<undefined>()
+  const unsubscribe = signal && onAbort(signal, () => resolve(undefined))
   const outcome = await Promise.race([pending, aborted])
   unsubscribe?.()
   if (!outcome) throw signal?.reason

@@ -36,8 +36,7 @@ export function registerMetrics(client: Client, registry: Registry): () => void 
   if (typeof registry?.registerMetric !== 'function') {
     throw check.invalid('registry', registry, 'must be a registry of prom-client, such as its `register`')
   }
-  const source = sources.get(registry) ?? new Source()
-  sources.set(registry, source)
+  const source = sources.getOrInsertComputed(registry, () => new Source())
   source.clients.add(client)
   // Asked each time, because the registry may have been cleared.
   for (const [index, metric] of client.metrics().metrics.entries()) {

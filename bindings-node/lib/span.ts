@@ -30,8 +30,7 @@ const tracings = new WeakMap<object, Tracing>()
  * @internal
  */
 export function tracingOf(client: object): Tracing {
-  const tracing = tracings.get(client) ?? { tracer: undefined }
-  tracings.set(client, tracing)
+  const tracing = tracings.getOrInsert(client, { tracer: undefined })
   return tracing
 }
 
