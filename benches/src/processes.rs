@@ -78,13 +78,14 @@ impl Workload {
 
     /// Returns the most operations a second that the limit or the protocol allows, if that is known. A hand-over or a conditional
     /// write takes one round trip, and a queued add three. A lock takes its caller at least one to acquire and one to release.
+    /// A permit of a full semaphore takes three from one grant to the next: the release, the waiter's count, and its transaction.
     fn bound(self, processes: usize) -> Option<f64> {
         let (serial, processes) = (1.0 / SERVERS.round_trip.as_secs_f64(), processes as f64);
         match self {
             Workload::Mutex => Some(serial),
             Workload::Counter => Some(serial * (processes / 3.0).max(1.0)),
             Workload::FreeSemaphore => Some(serial * processes / 2.0),
-            Workload::FullSemaphore => Some(serial * (processes / 2.0).min(4.0)),
+            Workload::FullSemaphore => Some(serial * (processes / 2.0).min(4.0 / 3.0)),
             Workload::Acquire(limit) | Workload::Check(limit) => Some(limit as f64),
             Workload::Job => None,
         }
