@@ -35,6 +35,7 @@ def counting(counts: list[int]) -> Iterator[None]:
 
 
 def blocking(client: zkcoord.Client) -> None:
+    """Prints the counts of the blocking API."""
     mutex, counter = client.mutex("/python/lock", linger=60), client.counter("/python/add")
     limiter = client.rate_limiter("/python/grant", permits=1_000_000, per=1)
 
@@ -42,7 +43,11 @@ def blocking(client: zkcoord.Client) -> None:
         with mutex:
             pass
 
-    operations: dict[str, Callable[[], object]] = {"lock": lock, "add": counter.increment, "grant": limiter.check}
+    operations: dict[str, Callable[[], object]] = {
+        "lock": lock,
+        "add": counter.increment,
+        "grant": limiter.check,
+    }
     for name, operation in operations.items():
         counts: list[int] = []
         for _ in range(REPETITIONS):
@@ -52,6 +57,7 @@ def blocking(client: zkcoord.Client) -> None:
 
 
 async def in_loop() -> None:
+    """Prints the counts of asyncio."""
     async with zkcoord.aio.connect(HOSTS) as client:
         mutex, counter = client.mutex("/asyncio/lock", linger=60), client.counter("/asyncio/add")
         limiter = client.rate_limiter("/asyncio/grant", permits=1_000_000, per=1)
