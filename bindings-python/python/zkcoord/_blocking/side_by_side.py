@@ -15,7 +15,7 @@ _SLICE = 0.05
 
 @contextmanager
 def side_by_side(
-    ops: Sequence[_zkcoord.Op[Any]], before_each: Callable[[], None] = lambda: None
+    ops: Sequence[_zkcoord.Op[Any]], before_each: Callable[[], object] = lambda: None
 ) -> Generator[Iterator[int], None, None]:
     """Starts the operations, and provides their indexes as they complete. Leaving the block abandons them."""
     completions = _zkcoord.CompletionQueue()

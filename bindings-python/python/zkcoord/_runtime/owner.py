@@ -68,7 +68,7 @@ def running_loop() -> AbstractEventLoop | None:
 def running_task() -> Task[Any] | None:
     """Returns the asyncio task that runs this code."""
     loop = running_loop()
-    return None if loop is None else sys.modules["asyncio"].current_task(loop)  # type: ignore[no-any-return]
+    return None if loop is None else sys.modules["asyncio"].current_task(loop)
 
 
 def current_runner() -> int:
