@@ -16,6 +16,7 @@ class Event(Protocol):
 
     def is_set(self) -> bool:
         """Returns ``True`` once the wait is to end."""
+        ...
 
 
 def wait(
