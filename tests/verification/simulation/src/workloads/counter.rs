@@ -40,6 +40,8 @@ pub struct Counters {
     without_records: bool,
     /// The share of reads and deletions that are replaced by other changes, so that the hosts crowd the counter.
     crowding: f64,
+    /// The largest amount of an add. With 1, the changes of a batch often cancel out.
+    max_amount: i64,
     /// The share of steps in which another program meddles with the queue.
     meddling: f64,
     /// That program also deletes records.
@@ -67,6 +69,7 @@ impl Counters {
             unrecorded: Mutex::default(),
             without_records: chance(0.25),
             crowding: 0.0,
+            max_amount: 9,
             meddling: 0.0,
             loses_records: false,
             calls_per_counter: one_of(&[4, 20, 100]),
@@ -86,6 +89,8 @@ impl Counters {
             depth: 1,
             histories: Mutex::new(vec![Vec::new()]),
             crowding: 0.8,
+            // From a copy of the generator, so that the stored seeds keep their other choices.
+            max_amount: if fastrand::Rng::with_seed(fastrand::get_seed()).bool() { 1 } else { 9 },
             meddling,
             loses_records: meddling > 0.0 && chance(0.5),
             calls_per_counter: 100,
@@ -219,7 +224,8 @@ struct Handle<'a> {
 impl Handle<'_> {
     async fn any_call(&self) {
         let (counter, default) = (&self.counter, self.workload.default);
-        let (n, new) = (fastrand::i64(-9..=9), default + fastrand::i64(-20..=20));
+        let most = self.workload.max_amount;
+        let (n, new) = (fastrand::i64(-most..=most), default + fastrand::i64(-20..=20));
         let latest =
             self.workload.histories.lock()[self.number].iter().rev().find_map(|call| match call.answer {
                 Some(Answer::Value(value)) => Some(value),
@@ -308,7 +314,9 @@ impl Handle<'_> {
                 || self.workload.loses_records
                 || matches!(action, Action::Damage)
                 || has_raced_to_create(Period::since(self.caller, span.began.time), &path)
-                || calls.iter().enumerate().any(|(other, call)| other != index && took_the_record(call))
+                // A deletion matters only to a write whose response was lost.
+                || !self.caller.plan.faults.is_empty()
+                    && calls.iter().enumerate().any(|(other, call)| other != index && took_the_record(call))
         };
         let outcome =
             change(self.caller, &format!("{what} {action:?} at {}", self.number), op, is_cause).await;
