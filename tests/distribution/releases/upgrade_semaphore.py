@@ -131,6 +131,7 @@ def deploy(release: str, stack: ExitStack) -> None:
             # Curator proves its own number in another folder, because it would count the holders with a larger one.
             own = Path(stack.enter_context(tempfile.TemporaryDirectory()))
             (own / "readers").mkdir()
+            (own / "journal").touch()
             print(f"contend semaphore {path} 5 {own} 2", file=curator.stdin, flush=True)
             most_permits_once_all_are_served()
             assert curator.stdout.readline() == "ok\n"
