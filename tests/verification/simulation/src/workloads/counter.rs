@@ -306,6 +306,9 @@ impl Handle<'_> {
         }
         let key = (self.caller.host, self.number);
         let recorded = self.workload.recorded.lock().get(&key).copied().unwrap_or(Moment::FIRST);
+        // A host's first write may rest on a read for an earlier call, which found no node yet.
+        let read_age = if recorded == Moment::FIRST { self.caller.plan.session_timeout } else { 0 };
+        let read_time = span.began.time.saturating_sub(read_age);
         let is_cause = || {
             let calls = &self.workload.histories.lock()[self.number];
             let took_the_record =
@@ -313,7 +316,7 @@ impl Handle<'_> {
             !self.exactly_once
                 || self.workload.loses_records
                 || matches!(action, Action::Damage)
-                || has_raced_to_create(Period::since(self.caller, span.began.time), &path)
+                || has_raced_to_create(Period::since(self.caller, read_time), &path)
                 // A deletion matters only to a write whose response was lost.
                 || !self.caller.plan.faults.is_empty()
                     && calls.iter().enumerate().any(|(other, call)| other != index && took_the_record(call))
