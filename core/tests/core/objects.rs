@@ -122,21 +122,20 @@ fn one_request_reads_many_nodes() {
     let client = sandbox.client_through(&proxy);
     let paths: Vec<_> = (0..300).map(|number| sandbox.path(&format!("/counters{number}"))).collect();
     sandbox.observer.create_many(&paths, &7i64.to_be_bytes()).unwrap();
-    // The first multi-read of a connection finds out whether the server has them.
     assert_eq!(client.inspect_all("/none", Depth::All).timeout(TIMEOUT).wait().unwrap().len(), 0);
     proxy.clear_frames();
     assert_eq!(client.inspect_all("/", Depth::All).timeout(TIMEOUT).wait().unwrap().len(), 300);
     let requests = proxy.frames().into_iter().filter(|frame| frame.is_request(Op::Any));
     let requests = requests.filter(|frame| !frame.is_request(Op::Ping)).count();
-    assert_eq!(requests, 22, "sync, the root, and 15 nodes in each of the others");
+    assert_eq!(requests, 23, "sync, two for the root, and 15 nodes in each of the others");
 
     proxy.clear_frames();
     assert_eq!(client.identify("/").timeout(TIMEOUT).wait().unwrap(), []);
     let requests = proxy.frames().into_iter().filter(|frame| frame.is_request(Op::Any));
     assert_eq!(
         requests.filter(|frame| !frame.is_request(Op::Ping)).count(),
-        3,
-        "sync, the root, and one child"
+        5,
+        "sync, and two each for the root and one child"
     );
 }
 
