@@ -31,6 +31,8 @@ skipped_in_3_5+=(every_kind_of_counter_above a_deletion_removes_all_records_and_
     a_close_with_nothing_to_flush)
 # Without multi-reads, new paths cost more requests.
 skipped_in_3_5+=(new_counters_share a_burst_of_new_keys_there a_try_of_many_free_paths)
+# That lost connection withdraws the first request in a counter's queue, whose place these tests rely on.
+skipped_in_3_5+=(a_client_that_may_no_longer_write damaged_and_foreign_requests every_kind_of_change_gets_its_own)
 # Curator's GroupMember uses persistent watches if its own jar of ZooKeeper has them, and 3.5 has none.
 skipped_in_3_5+=(members_of_curator_and_of_zkcoord)
 # Quotas are enforced from 3.7 on.
