@@ -2,11 +2,11 @@
 //!
 //! 1. A waiter is *far* if [`NEAR`] contenders are ahead, or if they want so many permits that no release can help it. It watches
 //!    the nearest contender that makes it so. A release therefore wakes only a few clients, however many wait.
-//! 2. Any other waiter watches the leases, the total, and its predecessor, which may give up. If there is only one permit, it
+//! 2. Any other waiter watches the leases, and its predecessor, which may give up. If there is only one permit, it
 //!    watches that lease instead of all. Its deletion then needs no new count, which saves a round trip.
-//! 3. If a call is undecided (`plan.rs`), the first node at the gate is watched for its mark, and so are the leases and the total.
-//! 4. The waiter's own node is watched, because another program may delete it. That watch and the one on the total are set only
-//!    after [`WATCH_AFTER`]. A short wait does without them, because the transaction checks both nodes.
+//! 3. If a call is undecided (`plan.rs`), the first node at the gate is watched for its mark, and so are the leases.
+//! 4. The waiter's own node is watched, because another program may delete it. That watch is set only after [`WATCH_AFTER`].
+//!    A short wait does without it, because the transaction checks the node.
 
 use std::pin::Pin;
 use std::sync::Arc;
