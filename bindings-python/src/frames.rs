@@ -65,12 +65,15 @@ pub(crate) fn may_move(mut frame: Bound<'_, PyAny>) -> PyResult<bool> {
 }
 
 /// Describes a `line` of a code object. The folder tells one `views.py` from another.
+///
+/// The line is a Rust number, because formatting a Python object runs pending signal handlers and discards their exceptions.
 #[pyfunction]
-pub(crate) fn describe_line(code: &Bound<'_, PyAny>, line: &Bound<'_, PyAny>) -> PyResult<String> {
+pub(crate) fn describe_line(code: &Bound<'_, PyAny>, line: Option<i64>) -> PyResult<String> {
     let (path, name) = (text(&code.getattr("co_filename")?)?, text(&code.getattr("co_name")?)?);
     let path = Path::new(&path);
     let folder = Path::new(path.parent().and_then(Path::file_name).unwrap_or_default());
-    Ok(format!("{}:{line} in {name}", folder.join(path.file_name().unwrap_or_default()).display()))
+    let file = folder.join(path.file_name().unwrap_or_default());
+    Ok(format!("{}:{} in {name}", file.display(), line.unwrap_or_default()))
 }
 
 fn place(frame: &Bound<'_, PyAny>) -> PyResult<Place> {
@@ -87,7 +90,7 @@ fn place(frame: &Bound<'_, PyAny>) -> PyResult<Place> {
         Some("zkcoord") => Place::Zkcoord,
         Some("contextlib" | "concurrent") => Place::Mover,
         Some("asyncio" | "threading" | "runpy") => Place::Library,
-        _ => Place::Program(describe_line(&code, &frame.getattr("f_lineno")?)?.into()),
+        _ => Place::Program(describe_line(&code, frame.getattr("f_lineno")?.extract()?)?.into()),
     };
     let mut places = places();
     let evicted = (places.len() >= MAX_CACHED).then(|| std::mem::take(&mut *places));

@@ -297,6 +297,33 @@ def test_a_lock_granted_at_the_moment_of_an_interrupt_is_released(sandbox: Sandb
     sandbox.await_children("/lock", 0)
 
 
+def test_an_interrupt_is_raised_while_a_line_acquires_for_the_first_time(sandbox: Sandbox) -> None:
+    # zkcoord describes each line once, and the long name of the file makes that most of the call.
+    program = sandbox.run_python("""
+        class Interrupted(Exception): pass
+        def interrupt(*_): raise Interrupted
+        signal.signal(signal.SIGALRM, interrupt)
+        cancel = threading.Event()
+        cancel.set()
+        with zkcoord.connect(hosts) as client:
+            mutex = client.mutex("/lock")
+            for microseconds in range(10, 3000, 10):
+                line = compile("mutex.acquire(cancel=cancel)", "x" * 1_000_000, "exec")
+                try:
+                    try:
+                        signal.setitimer(signal.ITIMER_REAL, microseconds / 1e6)
+                        exec(line)
+                    except zkcoord.Cancelled:
+                        for _ in range(1000):
+                            time.sleep(0.01)
+                        sys.exit("the interrupt was lost")
+                except Interrupted:
+                    pass
+    """)
+    _, err = program.communicate(timeout=50)
+    assert (program.returncode, err) == (0, "")
+
+
 def test_ctrl_c_does_not_end_the_waits_of_other_threads(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/lock"):
         program = sandbox.run_python("""
