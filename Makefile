@@ -53,7 +53,7 @@ oldest:       ## Run the recipes for frameworks with the oldest versions that th
 threads:      ## Run the threads of the core in many orders, under shuttle
 simulation:   ## Run the core under the faults of fixed seeds, on virtual time
 grid:         ## Compare the cost of simulated outages with that of the last release
-calls:        ## Compare the calls of an operation in Python and Node with those of the last release
+calls:        ## Compare the calls of an operation in C, Python and Node with those of the last release
 $(suites): setup
 	@.ci/suites/$@.sh
 

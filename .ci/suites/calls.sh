@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Compares the functions that an operation calls in each binding with those of the last release (benches/calls/README.md).
+# Compares the functions that an operation calls in each language with those of the last release (benches/calls/README.md).
 #
 #     .ci/suites/calls.sh          fails if a count has grown by more than a tenth
 #     .ci/suites/calls.sh store    rewrites release.txt with the counts of this tree
@@ -7,7 +7,9 @@ source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 folder=benches/calls
 build
-counts=$("$kit" run -- sh -c "python $folder/count.py && node $folder/count.mjs")
+program=$target/debug/count-calls
+"${c11[@]}" "${warnings[@]}" -Iinclude $folder/count.c -o "$program" -L"$target/debug" "-Wl,-rpath,$target/debug" -lzkcoord
+counts=$("$kit" run -- sh -c "'$program' && python $folder/count.py && node $folder/count.mjs")
 if [ "${1:-}" = store ]; then
     echo "$counts" >$folder/release.txt
     exit
