@@ -1,6 +1,8 @@
 import asyncio
+import gc
 import select
 import time
+import weakref
 from collections.abc import AsyncIterator
 
 import pytest
@@ -244,3 +246,27 @@ async def test_wrappers_may_enter_while_others_leave(sandbox: Sandbox, client: a
 
     await asyncio.gather(*(work(number) for number in range(6)))
     assert sandbox.children("/s/leases") == []
+
+
+@pytest.mark.parametrize("is_cancelled", [False, True])
+async def test_a_task_whose_acquire_fails_is_freed_at_once(client: aio.Client, is_cancelled: bool) -> None:
+    mutex = client.mutex("/lock")
+
+    async def request() -> None:
+        await mutex.acquire(timeout=None if is_cancelled else 0)
+
+    async with mutex:
+        task = asyncio.create_task(request())
+        reference = weakref.ref(task)
+        gc.disable()
+        try:
+            await asyncio.sleep(0)
+            if is_cancelled:
+                task.cancel()
+            await asyncio.wait([task])
+            assert task.cancelled() or task.exception()
+            del task
+            await asyncio.sleep(0)
+            assert reference() is None
+        finally:
+            gc.enable()

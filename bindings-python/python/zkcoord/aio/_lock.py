@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from abc import abstractmethod
-from asyncio import Task
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Coroutine
 from typing import Any, ParamSpec, TypeAlias, TypeVar, Unpack, overload
 
@@ -69,25 +68,27 @@ class Lock(LockAdvice, Block[Guard]):
 
     def _acquire(self, options: _zkcoord._AcquireOptions, begin: _Begin) -> Awaiting[Guard]:
         """Returns a coroutine in which the awaiting task calls ``begin``, because that task becomes the owner."""
+        creator = number_of(task) if (task := running_task()) else ANYBODY
         # Take the site now, because `wait_for` may run the coroutine in a task that has no frame of the program.
-        return Awaiting(self._wait_for_lock(options, begin, running_task(), origin.call_site()))
+        return Awaiting(self._wait_for_lock(options, begin, creator, origin.call_site()))
 
     async def _wait_for_lock(
-        self, options: _zkcoord._AcquireOptions, begin: _Begin, creator: Task[Any] | None, site: str
+        self, options: _zkcoord._AcquireOptions, begin: _Begin, creator: int, site: str
     ) -> Guard:
         if (on_queued := options.get("on_queued")) is not None:
             options["on_queued"] = in_loop(on_queued)
         task, start_span = current_task(), self._client._start_span
+        owner, ends_now = origin.announce(site, False, task), is_own_task(task)
+        del task  # it would form a cycle with the traceback of its error
         if start_span is None:
-            owner = origin.announce(site, False, task)
             native = await result_of(begin(options, owner))
         else:
             with start_span(self._subject) as span:
-                owner = origin.announce(site, False, task)
+                origin.announce(site, False)  # again, because starting a span runs the program's code
                 native = await result_of(begin(span.watch_queue(options), owner))
                 span.set_result(native)
-        if is_own_task(task):  # it ends now, as under asyncio.wait_for
-            return Guard._of(native, self._client, number_of(creator) if creator else ANYBODY)
+        if ends_now:  # as under asyncio.wait_for
+            return Guard._of(native, self._client, creator)
         guard = Guard._of(native, self._client, owner)
         guard._is_bare = True
         return guard
