@@ -324,6 +324,43 @@ def test_an_interrupt_is_raised_while_a_line_acquires_for_the_first_time(sandbox
     assert (program.returncode, err) == (0, "")
 
 
+def test_an_interrupt_is_raised_as_a_job_begins(sandbox: Sandbox) -> None:
+    program = sandbox.run_python("""
+        class Interrupted(Exception): pass
+        def interrupt(*_): raise Interrupted
+        signal.signal(signal.SIGALRM, interrupt)
+        cancel = threading.Event()
+        cancel.set()
+        with zkcoord.connect(hosts) as client:
+            job = client.once("/job")
+            for tenths_of_microseconds in range(10, 3000, 2):
+                try:
+                    try:
+                        signal.setitimer(signal.ITIMER_REAL, tenths_of_microseconds / 1e7)
+                        job.run(lambda: None, cancel=cancel)
+                    except zkcoord.Cancelled:
+                        for _ in range(10_000):
+                            time.sleep(0.001)
+                        sys.exit("the interrupt was lost")
+                except Interrupted:
+                    pass
+    """)
+    _, err = program.communicate(timeout=50)
+    assert (program.returncode, err) == (0, "")
+
+
+def test_a_job_does_not_print_the_signal_handlers(sandbox: Sandbox) -> None:
+    program = sandbox.run_python("""
+        class Service:
+            def __repr__(self): sys.exit("printed")
+            def stop(self, *_): pass
+        signal.signal(signal.SIGTERM, Service().stop)
+        with zkcoord.connect(hosts) as client:
+            client.once("/job").run(lambda: print("ran"))
+    """)
+    assert program.communicate(timeout=TIMEOUT) == ("ran\n", "")
+
+
 def test_ctrl_c_does_not_end_the_waits_of_other_threads(sandbox: Sandbox, client: Client) -> None:
     with client.mutex("/lock"):
         program = sandbox.run_python("""

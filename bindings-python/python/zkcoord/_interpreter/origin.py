@@ -5,8 +5,9 @@ from __future__ import annotations
 import inspect
 import sys
 import threading
-from contextlib import suppress
 from contextvars import ContextVar
+from functools import partial
+from types import FunctionType, MethodType
 from typing import TYPE_CHECKING, Any
 
 from zkcoord import _zkcoord
@@ -14,6 +15,9 @@ from zkcoord._runtime.owner import current_thread, enclosing_functions, number_o
 
 if TYPE_CHECKING:
     from asyncio import Task
+
+# Wrappers may form a loop.
+_MAX_WRAPPERS = 20
 
 _fixed_site = ""
 
@@ -38,11 +42,18 @@ def call_site(function: str = "") -> str:
 
 def definition(fn: object) -> str:
     """Returns where a function is defined, for one that no frame of the program calls."""
-    # Ignore any error, because a mock or a proxy can answer every attribute with anything.
-    with suppress(Exception):
-        code = inspect.unwrap(getattr(fn, "func", fn)).__code__  # type: ignore[arg-type]
-        return _zkcoord.describe_line(code, code.co_firstlineno)
-    return ""
+    # Go by exact types, and run no code of a mock or a proxy. Ignoring its errors would hide a signal handler's too.
+    code = None
+    for _ in range(_MAX_WRAPPERS):
+        if type(fn) is partial:
+            fn = fn.func
+        elif type(fn) is MethodType:
+            fn = fn.__func__
+        elif type(fn) is FunctionType:
+            code, fn = fn.__code__, vars(fn).get("__wrapped__")
+        elif fn is None or (fn := inspect.getattr_static(fn, "__wrapped__", None)) is None:
+            break
+    return _zkcoord.describe_line(code, code.co_firstlineno) if code else ""
 
 
 def announce(site: str, blocks_thread: bool, task: Task[Any] | None = None, may_move: bool = False) -> int:
