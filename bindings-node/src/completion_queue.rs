@@ -142,20 +142,22 @@ impl CompletionQueue {
         queue.cloned().ok_or_else(|| napi::Error::from_reason("openQueue was not called"))
     }
 
-    /// Starts an operation and returns its outcome, if that is known at once and nothing waits in the queue.
-    pub(crate) fn known_outcome<T: Send + 'static>(&self, op: &mut Op<T>) -> Option<Outcome<T>> {
-        let is_empty = self.outbox.lock().deliveries.is_empty();
-        is_empty.then(|| op.known_outcome()).flatten()
-    }
-
-    /// Returns whether a known outcome may skip the queue, and begins a time slice if there is none (step 5).
-    pub(crate) fn may_skip(&self, env: &Env) -> napi::Result<bool> {
-        if let Some(end) = self.slice_end.get() {
-            return Ok(Instant::now() < end);
+    /// Starts an operation and returns its outcome, if that is known at once and may skip the queue (step 5).
+    pub(crate) fn skip<T: Send + 'static>(
+        &self,
+        env: &Env,
+        op: &mut Op<T>,
+    ) -> napi::Result<Option<Outcome<T>>> {
+        let is_over = self.slice_end.get().is_some_and(|end| end <= Instant::now());
+        if is_over || !self.outbox.lock().deliveries.is_empty() {
+            return Ok(None);
         }
-        self.slice_end.set(Some(Instant::now() + TIME_SLICE));
-        self.on_slice.borrow_back(env)?.call(())?;
-        Ok(true)
+        let outcome = op.known_outcome();
+        if outcome.is_some() && self.slice_end.get().is_none() {
+            self.slice_end.set(Some(Instant::now() + TIME_SLICE));
+            self.on_slice.borrow_back(env)?.call(())?;
+        }
+        Ok(outcome)
     }
 
     /// Makes a promise, and the number under which to put its outcome.

@@ -60,20 +60,16 @@ where
         // SAFETY: this function and the completion queue call it on the thread of the environment that they pass.
         unsafe { Outcome::to_napi_value(env, Outcome(outcome.map(into_js))) }
     };
-    let known = match queue.known_outcome(&mut op) {
-        Some(outcome) if queue.may_skip(env)? => return into_value(env.raw(), outcome.take()),
-        known => known,
-    };
+    if let Some(outcome) = queue.skip(env, &mut op)? {
+        return into_value(env.raw(), outcome.take());
+    }
     let (number, mut promise) = queue.open(env)?;
     promise.set("number", number)?;
     let outbox = queue.outbox();
-    let deliver = move |outcome| {
+    let canceller = op.on_done(move |outcome| {
         outbox.put(Delivery::Outcome(number, Box::new(move |env| into_value(env, outcome))));
-    };
-    match known {
-        Some(outcome) => deliver(outcome.take()),
-        None => queue.set_canceller(number, op.on_done(deliver)),
-    }
+    });
+    queue.set_canceller(number, canceller);
     Ok(promise.raw())
 }
 

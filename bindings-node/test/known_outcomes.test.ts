@@ -71,3 +71,17 @@ scenario('an aborted call takes nothing, even if its outcome was known', async (
   await assert.rejects(acquiring, { name: 'AbortError' })
   await (await mutex.acquire({ timeout: TIMEOUT })).release()
 })
+
+scenario('busy work under a lingering lock lets the event loop turn', async ({ client }) => {
+  const mutex = (await client()).mutex('/lock', { linger: 60_000 })
+  await mutex.run(() => {})
+  let hasTurned = false
+  // Node delivers up to a thousand outcomes in one turn, if each is there before the previous delivery ends.
+  for (let row = 0; row < 250 && !hasTurned; row++) {
+    await mutex.run(() => {
+      if (row === 10) setImmediate(() => (hasTurned = true))
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2)
+    })
+  }
+  assert.ok(hasTurned)
+})
