@@ -144,6 +144,16 @@ fn a_try_of_eight_free_paths_sends_two_writes() {
 }
 
 #[test]
+fn a_try_does_not_queue_beyond_a_path_that_is_held() {
+    let sandbox = Sandbox::new();
+    let (client, other) = (sandbox.client(), sandbox.client());
+    let _held = granted(&mut other.mutex("/b").acquire());
+    sandbox.observer.create(&sandbox.path("/c"), b"").unwrap();
+    assert!(client.multi_mutex(["/a", "/b", "/c"]).try_acquire().timeout(TIMEOUT).wait().unwrap().is_none());
+    assert_eq!(sandbox.observer.exists(&sandbox.path("/c")).unwrap().unwrap().cversion, 0);
+}
+
+#[test]
 fn a_waiting_call_keeps_the_earlier_paths_and_no_later_one() {
     let sandbox = Sandbox::new();
     let other = sandbox.client();

@@ -3,6 +3,8 @@
 //!
 //! 1. A call takes its first path alone, and then the rest. Its rivals for the same paths stop at the first, so one of two tries wins.
 //! 2. An acquire of up to [`MAX_NARROW`] paths takes them in one round, unless the client's last multi-mutex met a contender.
+//!    A try of that many lists its middle paths while it takes the first. If one is in use, it takes them all one by one, because a
+//!    speculative node behind that path would make tries of a free lock fail.
 //! 3. Once a call has met a contender, a round has at most [`GROWTH`] times as many paths as the previous one has acquired. So the
 //!    wasted requests stay in proportion.
 //! 4. The speculative nodes of all calls together take at most a quarter of the client's `max_ephemeral_bytes`.
@@ -13,9 +15,10 @@ use parking_lot::Mutex;
 use uuid::Uuid;
 
 use crate::context::{Context, PerClient};
-use crate::locks::queue::node_name::{self, Kind, Scheme};
+use crate::locks::queue::node_name::{self, ContenderName, Kind, Scheme};
 use crate::path::ZnodePath;
-use crate::session::sequential_bytes;
+use crate::session::{Fault, Refusal, sequential_bytes};
+use crate::util::join::join_all;
 
 /// The most paths of a narrow call (step 2).
 pub(super) const MAX_NARROW: usize = 8;
@@ -85,4 +88,20 @@ impl Speculation {
 /// Returns the size of a later round. If the call has met a contender, `granted` is the number of locks that its last round acquired.
 pub(super) fn next_round(granted: Option<usize>) -> usize {
     granted.map_or(MAX_ROUND, |granted| MAX_ROUND.min(GROWTH * granted))
+}
+
+/// Returns whether a try of these `paths` must take them one by one (step 2).
+pub(super) async fn must_try_each(context: &Context, paths: &[ZnodePath]) -> bool {
+    let middle = match paths {
+        [_, middle @ .., _] if !middle.is_empty() && paths.len() <= MAX_NARROW => middle,
+        _ => return false,
+    };
+    let Some(link) = context.supervisor().session_now().and_then(|session| session.linked_now()) else {
+        return true;
+    };
+    let listings = join_all(middle.iter().map(|path| link.children_grouped(path))).await;
+    listings.iter().any(|listing| match listing {
+        Ok(names) => names.iter().any(|name| ContenderName::parse(name).is_some()),
+        Err(fault) => !matches!(fault, Fault::Refused(Refusal::NoNode)),
+    })
 }
