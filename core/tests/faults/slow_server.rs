@@ -4,9 +4,9 @@ use std::thread;
 use std::time::Duration;
 
 use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
-use zkcoord::{ErrorCode, Lookup, OnUnreachable, State};
+use zkcoord::{Client, ErrorCode, Lookup, OnUnreachable, State};
 use zkcoord_testkit::wire::code;
-use zkcoord_testkit::{Op, eventually};
+use zkcoord_testkit::{Op, ZooKeeper, eventually};
 
 /// A delay in each direction with which a round trip takes well over a quarter of the session timeout.
 const DELAY: Duration = Duration::from_millis(OUTLASTING_SESSION.as_millis() as u64 / 5);
@@ -178,4 +178,24 @@ fn a_request_in_flight_gets_its_response_before_the_close() {
     proxy.hold_replies(false);
     write.wait_for(TIMEOUT).unwrap().unwrap();
     closing.wait_for(TIMEOUT).unwrap().unwrap();
+}
+
+#[test]
+fn writes_that_wait_for_a_full_socket_are_sent_before_the_close() {
+    let server = ZooKeeper::start(1).unwrap();
+    let client = Client::connect(server.hosts()).wait().unwrap();
+    let guard = granted(&mut client.mutex("/lock").acquire());
+    guard.create("/written", "").wait().unwrap();
+    server.pause(0).unwrap();
+    let mut writes: Vec<_> = (0..16).map(|_| guard.set_data("/written", vec![0; 500_000], None)).collect();
+    for write in &mut writes {
+        assert!(write.wait_for(Duration::from_millis(20)).is_none());
+    }
+    let mut closing = client.close();
+    assert!(closing.wait_for(Duration::from_millis(50)).is_none());
+    server.resume(0).unwrap();
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
+    let reader = Client::connect(server.hosts()).wait().unwrap();
+    let stored = || reader.value("/written").get().wait().unwrap().unwrap().version;
+    assert!(eventually(TIMEOUT, || stored() == 16), "{}", stored());
 }

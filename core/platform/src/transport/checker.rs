@@ -38,12 +38,14 @@ pub struct Checker {
     peer: Peer,
     /// Set while a ping of our own is unanswered, and from the close request on.
     pings: Option<Pings>,
+    /// Whether zookeeper-client has requests that the connection could not take yet.
+    is_write_blocked: bool,
 }
 
 impl Default for Checker {
     fn default() -> Checker {
         let (state, numbers, first_answers) = Default::default();
-        Checker { state, numbers, first_answers, peer: Peer::current(), pings: None }
+        Checker { state, numbers, first_answers, peer: Peer::current(), pings: None, is_write_blocked: false }
     }
 }
 
@@ -74,6 +76,7 @@ impl Checker {
     /// # Errors
     /// If it does not keep to the protocol.
     pub fn send(&mut self, request: &[u8], outgoing: &mut Vec<u8>) -> Result<()> {
+        self.is_write_blocked = false;
         match &mut self.pings {
             // Send nothing behind the close request. A server that closes the connection with unread bytes resets it, and its
             // last responses are lost.
@@ -84,6 +87,11 @@ impl Checker {
         self.append(request, outgoing)
     }
 
+    /// Notes that the connection is too full for a write. The close request then waits for that write.
+    pub fn note_blocked_write(&mut self) {
+        self.is_write_blocked = true;
+    }
+
     /// Appends a ping or the close request to `outgoing` if the core asks for one. Returns whether one is unanswered, and so may still
     /// have to be flushed.
     ///
@@ -91,6 +99,7 @@ impl Checker {
     /// As for [`send`](Checker::send).
     pub fn send_own(&mut self, outgoing: &mut Vec<u8>) -> Result<bool> {
         let Step { is_ping_due, is_close_due, .. } = Step::current();
+        let is_close_due = is_close_due && !self.is_write_blocked;
         // Not before the handshake's answer: a server that closes the connection with unread bytes resets it, and its "expired" is lost.
         if let State::On(conversation) = &self.state
             && (is_ping_due || is_close_due)

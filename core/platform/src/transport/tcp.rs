@@ -56,8 +56,9 @@ impl TcpStream {
     }
 
     fn push(&mut self, cx: &mut Context<'_>, slices: &[IoSlice<'_>]) -> Poll<Result<usize>> {
-        if self.buffer.len() >= BUFFER_LIMIT {
-            ready!(self.drain(cx))?;
+        if self.buffer.len() >= BUFFER_LIMIT && self.drain(cx)?.is_pending() {
+            self.checker.note_blocked_write();
+            return Poll::Pending;
         }
         for slice in slices {
             self.checker.send(slice, &mut self.buffer)?;

@@ -121,7 +121,10 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncWrite for TlsStream<IO> {
         slices: &[IoSlice<'_>],
     ) -> Poll<Result<usize>> {
         let stream = self.get_mut();
-        ready!(stream.encrypted.poll_push(cx))?;
+        if stream.encrypted.poll_push(cx)?.is_pending() {
+            stream.checker.note_blocked_write();
+            return Poll::Pending;
+        }
         let length = slices.iter().map(|slice| slice.len()).sum();
         let mut outgoing = Vec::with_capacity(length);
         for slice in slices {
