@@ -70,6 +70,25 @@ fn a_waiter_gets_a_free_permit_when_a_larger_one_ahead_gives_up() {
 }
 
 #[test]
+fn a_caller_with_the_stored_total_passes_one_of_the_last_release() {
+    let sandbox = Sandbox::new();
+    sandbox.observer.create(&sandbox.path("/sem"), &5i32.to_be_bytes()).unwrap();
+    sandbox.observer.create(&sandbox.path("/sem/locks"), b"").unwrap();
+    let earlier = "/sem/locks/_c_6b2ff3c8-0a5b-8f4c-9d39-000000000003-3-lock-0000000000";
+    sandbox.observer.create_ephemeral(&sandbox.path(earlier), b"").unwrap();
+    let client = sandbox.client();
+    for (total, permits, passes) in [(5, 2, true), (5, 3, false), (9, 1, false)] {
+        let mut call = client.semaphore("/sem", total).acquire(permits);
+        match passes {
+            true => granted(&mut call).release().wait().unwrap(),
+            false => assert!(is_waiting(&mut call)),
+        }
+        drop(call);
+        sandbox.await_children("/sem/locks", 1);
+    }
+}
+
+#[test]
 fn nobody_passes_a_caller_with_another_total() {
     let sandbox = Sandbox::new();
     let (proxy, mut earlier) = stuck_at_the_gate(&sandbox, 2, 1);

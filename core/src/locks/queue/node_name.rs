@@ -326,10 +326,14 @@ impl<'a> ContenderName<'a> {
 
     /// Returns how many permits a caller with this `total` must leave for a contender at a semaphore's gate in order to pass it.
     /// Returns `None` if it may not pass, because the name states another total or none. A smaller total would otherwise starve.
-    pub(crate) fn permits(&self, total: usize) -> Option<usize> {
-        match self.library() {
-            Library::Curator if self.statement()?.is_empty() => Some(1),
-            _ => self.permits_of_total().filter(|it| it.1 == total).map(|it| it.0),
+    ///
+    /// zkcoord 0.3 states only its permits, and its total is the stored one. Set `is_stored` if that equals `total`.
+    pub(crate) fn permits(&self, total: usize, is_stored: bool) -> Option<usize> {
+        match (self.library(), self.permits_of_total()) {
+            (_, Some((permits, its_total))) => (its_total == total).then_some(permits),
+            (Library::Curator, _) if self.statement()?.is_empty() => Some(1),
+            (Library::Zkcoord, _) if is_stored => self.statement()?.strip_prefix('-')?.parse().ok(),
+            _ => None,
         }
     }
 
@@ -438,7 +442,7 @@ mod tests {
         ];
         for (prefix, permits) in cases {
             assert_eq!(
-                ContenderName::parse(&format!("{prefix}0000000007")).unwrap().permits(600),
+                ContenderName::parse(&format!("{prefix}0000000007")).unwrap().permits(600, false),
                 permits,
                 "{prefix}"
             );

@@ -7,7 +7,7 @@
 //! 2. List the gate, and then the leases. This is a *count*. It shares the
 //!    round trip of step 1.
 //! 3. Add up the leases, the own permits, and those that are wanted ahead. A node of Curator wants one. No caller passes any other
-//!    node unless its name states the caller's own total. Those of zkcoord 0.3 and earlier state none.
+//!    node unless its name states the caller's own total. For those of zkcoord 0.3, the stored total counts.
 //! 4. If the sum is within the total, one transaction deletes the node at the gate, and creates the nodes
 //!    `<path>/leases/_c_<uuid>-lease-`.
 //! 5. Otherwise wait for a change, and go on at step 2. No permit is held meanwhile. A try gives up instead, once it is certain

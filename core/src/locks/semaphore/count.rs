@@ -1,7 +1,7 @@
 //! Reads the state of a semaphore from the servers: the permits that are held, and how many there are.
 //!
 //! Each caller brings its own number of permits. Curator's `SharedCount` and zkcoord 0.3 store one as the data of the semaphore's
-//! directory, which is only compared, for a warning.
+//! directory, which is only compared: for a warning, and to pass their callers.
 
 use std::sync::Arc;
 

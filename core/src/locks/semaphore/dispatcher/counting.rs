@@ -172,12 +172,13 @@ impl Dispatcher {
         stored.check(path)?;
         self.stored = Some(stored);
         let (total, mut other_total) = (self.layout.total, stored.other_than(self.layout.total));
+        let is_stored = matches!(stored, StoredTotal::Permits(_)) && other_total.is_none();
         let mut others = BTreeMap::new();
         for contender in names.iter().filter_map(|name| ContenderName::parse(name)) {
             check_sequence(&self.layout.gate, &contender)?;
             others.insert(
                 Key { sequence: contender.sequence, name: contender.name.into() },
-                contender.permits(total),
+                contender.permits(total, is_stored),
             );
             other_total =
                 other_total.or(contender.permits_of_total().map(|it| it.1).filter(|it| *it != total));
