@@ -8,10 +8,13 @@
 //! 2. If the node is empty and has only records and queues, the client reads the records.
 //! 3. If none is marked, one transaction deletes them all and the node, each on the condition of its version. The client's own record
 //!    ties this transaction to the node that was read, as a pin does.
+//!
+//! A process that ends without a close leaves its mark. So a mark counts only for as long as an idle client keeps its record.
 
 use futures_util::future::join;
 
 use super::queue_request::is_queue;
+use super::record::IDLE_TIMEOUTS;
 use super::record_format::{has_posted, is_record};
 use crate::path::{directory_of, name_of};
 use crate::session::containers::MARKER_CHILD;
@@ -34,18 +37,23 @@ impl UnusedChild {
 }
 
 /// Reads the records among these children of a node. Returns the children that exist, or `None` if a client may need one of them.
-/// `own` is the path and the version of a record whose result this client has read.
+/// `own` is the path and the version of a record whose result this client has read. `recent` is a node that it has written lately, which
+/// tells the servers' time.
 pub(crate) async fn unused_children(
     link: &Link,
     paths: Vec<String>,
     own: Option<(&str, i32)>,
+    recent: Option<&str>,
 ) -> Result<Option<Vec<UnusedChild>>, Fault> {
     let has_queue = paths.iter().any(|path| is_queue(name_of(path)));
     let entries = link.get_all(&paths.iter().map(String::as_str).collect::<Vec<_>>()).await?;
-    let mut unused = Vec::new();
+    let (mut unused, mut last_mark) = (Vec::new(), None);
     for (path, entry) in paths.into_iter().zip(entries) {
         let version = match entry {
-            Ok(entry) if has_posted(&entry.data) && own != Some((&path, entry.version)) => return Ok(None),
+            Ok(entry) if has_posted(&entry.data) && own != Some((&path, entry.version)) => {
+                last_mark = last_mark.max(Some(entry.mtime));
+                Some(entry.version)
+            }
             Ok(entry) if is_queue(name_of(&path)) && entry.children.count > 0 => return Ok(None),
             Ok(entry) => Some(entry.version),
             Err(Fault::Refused(Refusal::NoNode)) => continue,
@@ -56,7 +64,13 @@ pub(crate) async fn unused_children(
         };
         unused.push(UnusedChild { path, version });
     }
-    Ok(Some(unused))
+    let Some(last_mark) = last_mark else { return Ok(Some(unused)) };
+    let Some(recent) = recent else { return Ok(None) };
+    let age = match link.get(recent).await {
+        Err(Fault::Refused(_)) => return Ok(None),
+        recent => recent?.mtime.saturating_sub(last_mark),
+    };
+    Ok((age > (link.session_timeout() * IDLE_TIMEOUTS).as_millis() as i64).then_some(unused))
 }
 
 /// Takes the mark off the client's `record` by writing `unmarked`, and deletes the node above it if that was cleared and nobody needs it.
@@ -80,7 +94,7 @@ pub(super) async fn delete_if_cleared(link: &Link, record: &str, unmarked: &[u8]
             break;
         }
         let paths = names.iter().map(|name| format!("{node}/{name}")).collect();
-        let children = unused_children(link, paths, None).await?;
+        let children = unused_children(link, paths, None, Some(record)).await?;
         let Some(children) = children.filter(|children| children.iter().any(|child| child.path == record))
         else {
             break;

@@ -283,6 +283,17 @@ fn a_deletion_leaves_unread_results_and_the_last_client_removes_the_node() {
 }
 
 #[test]
+fn a_deletion_removes_the_old_results_of_killed_clients() {
+    let (sandbox, session) = (Sandbox::new(), Duration::from_secs(2));
+    crowded(&sandbox);
+    create(&sandbox, &record(5), &[&[0; 8][..], &3600u32.to_be_bytes(), &[2; 25]].concat());
+    std::thread::sleep(session * 4 + Duration::from_millis(100));
+    let deleter = sandbox.client_with(&shared().hosts(), session);
+    deleter.counter("/c").delete().timeout(TIMEOUT).wait().unwrap();
+    assert_eq!(sandbox.children(""), [""; 0]);
+}
+
+#[test]
 fn workers_of_which_the_last_deletes_the_counter_leave_nothing() {
     let sandbox = Sandbox::new();
     let counts = in_a_crowd(&sandbox, |_, client| {

@@ -208,9 +208,9 @@ impl Deletion {
             return Ok(Attempt::Stays);
         }
         if stays || names.len() + stripes.len() >= page_size(path) {
-            return self.reduce_children(link, if stays { &[] } else { &names }).await;
+            return self.reduce_children(link, if stays { &[] } else { &names }, pin.as_ref()).await;
         }
-        let Some(records) = self.unused(link, &names).await? else { return Ok(Attempt::Again) };
+        let Some(records) = self.unused(link, &names, pin.as_ref()).await? else { return Ok(Attempt::Again) };
         if node.stat().is_directory() || names.iter().any(|name| name == MARKER_CHILD) {
             link.note_directory_delete(path);
         }
@@ -218,10 +218,15 @@ impl Deletion {
     }
 
     /// Returns the records and queues with these names. Returns `None`, and notes that, if one of them is in use (step 6).
-    async fn unused(&mut self, link: &Link, names: &[String]) -> Result<Option<Vec<UnusedChild>>, Fault> {
+    async fn unused(
+        &mut self,
+        link: &Link,
+        names: &[String],
+        pin: Option<&NodePin>,
+    ) -> Result<Option<Vec<UnusedChild>>, Fault> {
         let (paths, own) = (names.iter().map(|name| self.path.child(name)), self.ledger.idle_record());
         let own = own.as_ref().map(|(path, version)| (&**path, *version));
-        let unused = unused_children(link, paths.collect(), own).await?;
+        let unused = unused_children(link, paths.collect(), own, pin.map(NodePin::path)).await?;
         self.is_in_use |= unused.is_none();
         Ok(unused)
     }
@@ -276,12 +281,17 @@ impl Deletion {
 
     /// Merges all stripes, and deletes the records among `names` (step 4). Keeps the marker children, which stop the server from
     /// deleting a container.
-    async fn reduce_children(&mut self, link: &Link, names: &[String]) -> Result<Attempt, Fault> {
+    async fn reduce_children(
+        &mut self,
+        link: &Link,
+        names: &[String],
+        pin: Option<&NodePin>,
+    ) -> Result<Attempt, Fault> {
         let mut removed = merge_stripes(link, self.path.as_str(), i64::MAX, false).await?.len();
         let is_marker = |name: &String| [MARKER_CHILD, STRIPED_MARKER].contains(&name.as_str());
         let names: Vec<_> = names.iter().filter(|name| !is_marker(name)).cloned().collect();
         for names in names.chunks(page_size(self.path.as_str())) {
-            let Some(records) = self.unused(link, names).await? else { return Ok(Attempt::Again) };
+            let Some(records) = self.unused(link, names, pin).await? else { return Ok(Attempt::Again) };
             removed +=
                 delete_each(link, &records.iter().map(UnusedChild::delete).collect::<Vec<_>>()).await?;
         }
