@@ -486,6 +486,7 @@ impl Session {
             link_state: tokio::sync::watch::Sender::new(LinkState::Unlinked),
             is_closed: AtomicBool::new(false),
             contact_after_close: Default::default(),
+            has_overdue_delete: Default::default(),
             lease_keeper: LeaseKeeper::default(),
             lapses: Default::default(),
             lost_nodes: Default::default(),

@@ -51,14 +51,16 @@ pub(super) fn keep(context: &Context, hold: &Arc<Hold>, at_close: AtClose, threa
     });
     let (until_release, released) = oneshot::channel::<()>();
     hold.attach(Box::new(until_release));
-    let grace = hold.held_node().session().grace();
+    let node = hold.held_node().clone();
     context.spawn(async move {
         let unreleased = async {
             if at_close == AtClose::Keep {
                 supervisor.closed().await;
                 kept.restart_grace();
             }
-            sleep(grace).await;
+            sleep(node.session().grace()).await;
+            // The close may have told it late (`running.rs`, step 3).
+            sleep(node.grace_left()).await;
             kept.end_grace().await;
             registration = None;
             kept.free_when_dropped().await;

@@ -8,7 +8,7 @@ use zkcoord::Closer;
 use zkcoord::{Client, ErrorCode, Guard, Loss, unique_owner};
 use zkcoord_testkit::{Frame, Op, shared};
 
-use crate::support::{Sandbox, TIMEOUT, granted, is_waiting};
+use crate::support::{OUTLASTING_SESSION, Sandbox, TIMEOUT, granted, is_waiting};
 
 const SHORT: Duration = Duration::from_millis(300);
 /// A grace period that outlasts the test.
@@ -137,6 +137,25 @@ fn a_guard_keeps_its_lock_beyond_the_grace_period_and_its_release_waits_for_the_
 }
 
 #[test]
+fn only_one_release_after_a_close_waits_for_a_silent_server() {
+    const GUARDS: u64 = 30;
+    let sandbox = Sandbox::new();
+    let proxy = sandbox.proxy();
+    let builder = Client::builder(format!("{}{}", proxy.address(), sandbox.root));
+    let client = builder.session_timeout(OUTLASTING_SESSION).grace_period(SHORT).connect().wait().unwrap();
+    let (guards, _life) = on_live_thread(&client, |client| {
+        Vec::from_iter((0..GUARDS).map(|it| granted(&mut client.mutex(format!("/lock{it}")).acquire())))
+    });
+    client.close().wait_for(TIMEOUT).unwrap().unwrap();
+    proxy.stall(true);
+    let began = Instant::now();
+    for guard in &guards {
+        guard.release().wait().unwrap();
+    }
+    assert!(began.elapsed() < Duration::from_secs(GUARDS / 2));
+}
+
+#[test]
 fn a_parked_guard_is_freed_when_its_process_asks_again_and_its_release_fails() {
     for (way, asks_early) in (0..WAYS.len()).flat_map(|way| [(way, false), (way, true)]) {
         let (acquire, is_try) = (WAYS[way], way == 1);
@@ -250,6 +269,24 @@ fn a_guard_is_told_to_stop_only_after_the_blocks() {
     assert!(!block.is_held() && guard.is_held());
     drop(block);
     assert_eq!(guard.lost().timeout(TIMEOUT).wait().unwrap(), Loss::Resigned);
+    drop(guard);
+    closing.wait_for(TIMEOUT).unwrap().unwrap();
+}
+
+#[test]
+fn a_guard_that_is_told_late_has_a_whole_grace_period_to_stop() {
+    const GRACE: Duration = Duration::from_secs(6);
+    let sandbox = Sandbox::new();
+    let client = connect(&sandbox, GRACE);
+    let (guard, _life) = on_live_thread(&client, WAYS[0]);
+    let block = granted(&mut client.mutex("/block").acquire());
+    block.start_block(unique_owner(), unique_owner()).unwrap();
+    let (began, mut closing) = (Instant::now(), client.close());
+    assert!(is_waiting(&mut closing));
+    assert_eq!(guard.lost().timeout(TIMEOUT).wait().unwrap(), Loss::Resigned);
+    drop(block);
+    thread::sleep((GRACE + SHORT).saturating_sub(began.elapsed()));
+    guard.create("/checkpoint", "").timeout(TIMEOUT).wait().unwrap();
     drop(guard);
     closing.wait_for(TIMEOUT).unwrap().unwrap();
 }

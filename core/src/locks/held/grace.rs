@@ -47,6 +47,12 @@ impl HeldNode {
         self.is_resigning().then(|| self.state.lock().lost_at).flatten()
     }
 
+    /// Returns the rest of the grace period if the holder is resigning and knows it. Code that has not looked is not stopping.
+    pub(crate) fn grace_left(&self) -> Duration {
+        let since = self.resigning_since().filter(|_| self.is_loss_seen());
+        since.map_or(Duration::ZERO, |since| self.session.grace().saturating_sub(since.elapsed()))
+    }
+
     /// Returns whether the holder is resigning, or the node was lost only because its own client was closed.
     pub(crate) fn is_loss_planned(&self) -> bool {
         let is_requested = matches!(self.state(), HoldState::Lost(loss) if self.reason_of(loss).is_none());
