@@ -2,7 +2,7 @@
 # Checks that programs of the last release keep working with this build, once they have taken the upgrade steps of the changelog.
 # tests/distribution/releases/README.md describes the parts.
 #
-#     .ci/suites/releases.sh [PART]...     by default examples and formats; in the full tier also manual and upgrade
+#     .ci/suites/releases.sh [PART]...     by default examples and formats; in the full tier also programs, manual and upgrade
 source "$(dirname "${BASH_SOURCE[0]}")/../common.sh"
 
 folder=tests/distribution/releases
@@ -46,6 +46,15 @@ example() { count "$release: ${1#"$copy"/}" runs "$1"; }
 
 check_examples() { side_by_side example "$copy"/examples/*.{c,cpp,rs,py,mjs}; }
 
+# One at a time, because some start many processes. In the copy, because they are compiled beside their sources.
+check_programs() {
+    local program
+    mkdir "$copy/programs" && cp $folder/programs/*.* "$copy/programs"
+    for program in "$copy"/programs/*; do
+        PYTHONPATH=$PWD/tests/kit/python count "${program#"$copy"/}" runs "$program"
+    done
+}
+
 # The release's own tests extract the programs from its manual.
 check_manual() {
     .ci/setup.sh check
@@ -84,7 +93,7 @@ check_formats() {
 if [ "${1:-}" != --with-server ]; then
     if [ $# = 0 ]; then
         set -- examples formats
-        ! is_full || set -- "$@" manual upgrade
+        ! is_full || set -- "$@" programs manual upgrade
     fi
     build
     exec "$kit" run -- bash .ci/suites/releases.sh --with-server "$@"
