@@ -40,16 +40,17 @@ def call_site(function: str = "") -> str:
     return _zkcoord.call_site(sys._getframe(1), function or decorated.get())
 
 
-def definition(fn: object) -> str:
+def definition(fn: Any) -> str:  # noqa: ANN401 - checkers take every callable for a function
     """Returns where a function is defined, for one that no frame of the program calls."""
     # Go by exact types, and run no code of a mock or a proxy. Ignoring its errors would hide a signal handler's too.
     code = None
     for _ in range(_MAX_WRAPPERS):
-        if type(fn) is partial:
+        kind = type(fn)
+        if kind is partial:
             fn = fn.func
-        elif type(fn) is MethodType:
+        elif kind is MethodType:
             fn = fn.__func__
-        elif type(fn) is FunctionType:
+        elif kind is FunctionType:
             code, fn = fn.__code__, vars(fn).get("__wrapped__")
         elif fn is None or (fn := inspect.getattr_static(fn, "__wrapped__", None)) is None:
             break
