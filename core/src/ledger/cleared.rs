@@ -9,7 +9,8 @@
 //! 3. If none is marked, one transaction deletes them all and the node, each on the condition of its version. The client's own record
 //!    ties this transaction to the node that was read, as a pin does.
 //!
-//! A process that ends without a close leaves its mark. So a mark counts only for as long as an idle client keeps its record.
+//! A process that ends without a close leaves its mark, which must not keep the node for good. So a mark counts only for
+//! [`IDLE_TIMEOUTS`] session timeouts. A client that is cut off for longer loses its result, as it would a lost response.
 
 use futures_util::future::join;
 
