@@ -285,6 +285,8 @@ fn a_guard_that_is_told_late_has_a_whole_grace_period_to_stop() {
     assert!(is_waiting(&mut closing));
     assert_eq!(guard.lost().timeout(TIMEOUT).wait().unwrap(), Loss::Resigned);
     drop(block);
+    let mut again = sandbox.client().mutex("/lock").acquire();
+    assert!(again.wait_for(Duration::ZERO).is_none());
     thread::sleep((GRACE + SHORT).saturating_sub(began.elapsed()));
     guard.create("/checkpoint", "").timeout(TIMEOUT).wait().unwrap();
     drop(guard);

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use tokio::time::sleep;
 
 use super::HeldNode;
 use super::hold::Hold;
@@ -137,9 +138,11 @@ pub(crate) fn take_back(
     let earliest = if is_excluded { now } else { now + session.grace() };
     for (path, kept) in kept {
         let (session, time) = (session.clone(), kept.overdue.max(earliest));
-        if time > now || kept.node.has_block() {
+        if time > now || kept.node.has_block() || !kept.node.grace_left().is_zero() {
             later.push(async move {
                 sleep_until(time).await;
+                // The close may have told it late (`work/running.rs`, step 3).
+                sleep(kept.node.grace_left()).await;
                 kept.node.without_block().await;
                 // In a task of its own, because the delete ends the wait of the call.
                 spawn(delete(session, path, kept.node));
