@@ -188,7 +188,7 @@ async fn close_under_a_block_and_a_guard(observer: &Caller) {
     let work = async {
         sleep(grace / 3).await;
         check!(BlockFinishesBeforeABareGuardStops, bare.peek_held() && !block.peek_held(), "{}", bare.node());
-        let overrunning = Some(block).filter(|_| chance(0.5));
+        let overrunning = chance(0.5).then_some(block);
         sleep(if overrunning.is_some() { grace / 2 } else { 1 }).await;
         check!(BareGuardIsToldToStop, !bare.peek_held(), "beside {overrunning:?}");
         drop(bare);
