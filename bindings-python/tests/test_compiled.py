@@ -12,6 +12,7 @@ from types import ModuleType
 import pytest
 from conftest import TIMEOUT
 from zkcoord import Client
+from zkcoord._interpreter import origin
 
 pytestmark = [pytest.mark.slow, pytest.mark.unix("signals")]
 
@@ -131,3 +132,10 @@ def test_the_handler_of_another_signal_fails_a_job(client: Client, service: Modu
 def test_the_own_exit_of_a_job_is_a_success(client: Client, service: ModuleType, handler: str) -> None:
     signal.signal(signal.SIGTERM, service.handlers()[handler])
     assert next_turn(client, lambda job: job.run(service.finishes)) == "done"
+
+
+@pytest.mark.parametrize("service", ["Cython"], indirect=True)  # mypyc keeps no lines.
+def test_the_definition_of_a_compiled_function_is_known(service: ModuleType) -> None:
+    line = SERVICE.splitlines().index("def finishes() -> None:") + 1
+    assert origin.definition(partial(service.finishes)) == f"service_of_Cython.py:{line} in finishes"
+    assert origin.definition(service.Service().end).endswith(" in end")

@@ -7,7 +7,7 @@ import sys
 import threading
 from contextvars import ContextVar
 from functools import partial
-from types import FunctionType, MethodType
+from types import GetSetDescriptorType, MethodType
 from typing import TYPE_CHECKING, Any
 
 from zkcoord import _zkcoord
@@ -50,8 +50,8 @@ def definition(fn: Any) -> str:  # noqa: ANN401 - checkers take every callable f
             fn = fn.func
         elif kind is MethodType:
             fn = fn.__func__
-        elif kind is FunctionType:
-            code, fn = fn.__code__, vars(fn).get("__wrapped__")
+        elif type(vars(kind).get("__code__")) is GetSetDescriptorType:  # Python's function, or Cython's
+            code, fn = fn.__code__, getattr(fn, "__wrapped__", None)
         elif fn is None or (fn := inspect.getattr_static(fn, "__wrapped__", None)) is None:
             break
     return _zkcoord.describe_line(code, code.co_firstlineno) if code else ""
