@@ -183,7 +183,20 @@ fn a_request_in_flight_gets_its_response_before_the_close() {
 #[test]
 fn writes_that_wait_for_a_full_socket_are_sent_before_the_close() {
     let server = ZooKeeper::start(1).unwrap();
-    let client = Client::connect(server.hosts()).wait().unwrap();
+    close_behind_a_full_socket(&server, &Client::connect(server.hosts()).wait().unwrap());
+}
+
+#[cfg(feature = "tls")]
+#[test]
+fn encrypted_writes_that_wait_for_a_full_socket_are_sent_before_the_close() {
+    let server = ZooKeeper::builder().tls().start().unwrap();
+    let made = server.certificates().unwrap();
+    let tls = zkcoord::Tls::new().ca(made.ca()).cert(made.cert()).key(made.key());
+    let client = Client::builder(server.secure_hosts()).tls(tls).connect().wait().unwrap();
+    close_behind_a_full_socket(&server, &client);
+}
+
+fn close_behind_a_full_socket(server: &ZooKeeper, client: &Client) {
     let guard = granted(&mut client.mutex("/lock").acquire());
     guard.create("/written", "").wait().unwrap();
     server.pause(0).unwrap();
