@@ -1240,7 +1240,7 @@ typedef void (*zkcoord_guard_fn)(zkcoord_status status, zkcoord_guard *guard, co
 /**
  * Returns the fencing token, which is larger than those of all earlier holders; 0 for NULL. Pass it along with every
  * write, and let the receiver refuse a token that is smaller than one it has already seen. Some guards of one client share a
- * token: docs/guarantees.md lists them.
+ * token: docs/guarantees.md lists them. A read/write lock needs two numbers instead, as docs/lost-locks.md shows.
  */
 ZKCOORD_API uint64_t zkcoord_guard_token(const zkcoord_guard *guard);
 

@@ -40,7 +40,7 @@ struct NodeToken {
 class [[nodiscard]] Guard : public detail::AsyncHandle<zkcoord_guard, zkcoord_guard_free> {
 public:
     /** Returns the fencing token: larger than that of every holder before. Pass it along with every write. Some guards of one
-     *  client share a token: docs/guarantees.md lists them. */
+     *  client share a token: docs/guarantees.md lists them. To fence a read/write lock, see docs/lost-locks.md. */
     std::uint64_t token() const & noexcept { return zkcoord_guard_token(capi()); }
     std::uint64_t token() const && = delete;
 

@@ -50,7 +50,7 @@ pub type zkcoord_guard_fn = Option<
 
 /// Returns the fencing token, which is larger than those of all earlier holders; 0 for NULL. Pass it along with every
 /// write, and let the receiver refuse a token that is smaller than one it has already seen. Some guards of one client share a
-/// token: docs/guarantees.md lists them.
+/// token: docs/guarantees.md lists them. A read/write lock needs two numbers instead, as docs/lost-locks.md shows.
 #[unsafe(no_mangle)]
 pub extern "C" fn zkcoord_guard_token(guard: Option<&zkcoord_guard>) -> u64 {
     guard.map_or(0, |guard| guard.guard.token())
