@@ -60,7 +60,7 @@ in_an_unknown_layout() (
     local sources=$work/vendored/third-party
     project unknown '[dependencies]' "zkcoord = { path = \"$root/core\", default-features = false }" &&
         printf '%s\n' 'source.crates-io.replace-with = "vendored"' "source.vendored.directory = \"$sources\"" >.cargo/config.toml &&
-        export CARGO_HOME=$work/empty-home CARGO_TARGET_DIR=$target &&
+        export CARGO_HOME=$work/empty-home &&
         is_refused 'is not beside this crate' --offline &&
         cp -R "$sources/zookeeper-client" "$work/changed" && echo >>"$work/changed/src/util.rs" &&
         ZKCOORD_ZOOKEEPER_CLIENT_DIR=$work/changed is_refused 'have the digest' --offline &&
@@ -102,6 +102,9 @@ count "beside the oldest zookeeper-client that is accepted" resolves_beside zook
 if is_full; then
     check cargo clippy --locked --manifest-path $manifest --all-targets --quiet -- -D warnings
     check from_git
+    # These take the same crates from other folders. Cargo would compile them over those that later suites link.
+    export CARGO_TARGET_DIR=$work/target
+    target=$CARGO_TARGET_DIR
     check vendored
     check in_an_unknown_layout
     check from_packages
