@@ -135,7 +135,10 @@ fn a_try_of_eight_free_paths_sends_two_writes() {
     let sandbox = Sandbox::new();
     let proxy = sandbox.proxy();
     let locks = sandbox.client_through(&proxy).multi_mutex((0..8).map(|item| format!("/items/{item}")));
-    locks.try_acquire().timeout(TIMEOUT).wait().unwrap().unwrap().release().wait().unwrap();
+    // The second try sends the client's first multi-read, at which ZooKeeper 3.5 closes the connection.
+    for _ in 0..2 {
+        locks.try_acquire().timeout(TIMEOUT).wait().unwrap().unwrap().release().wait().unwrap();
+    }
     proxy.clear_frames();
     let _guard = locks.try_acquire().timeout(TIMEOUT).wait().unwrap().unwrap();
     let creates =
