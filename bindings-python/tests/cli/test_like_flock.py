@@ -33,8 +33,9 @@ PROGRAMS = {
     "confirms": 'trap "sleep 2; say ready; read -r _; exit 130" INT; echo "<<working>>"; '
     "while :; do sleep 0.02; done",
     "traps": 'trap "sleep ${2:-0}; exit $1" INT; echo "<<working>>"; while :; do sleep 0.02; done',
-    # Waits until the command and its wrapper are both stopped.
-    "stopped": 'for p in $(cat pids); do until grep -q "^State:.T" /proc/$p/status; do sleep 0.02; done; '
+    # Waits until all threads of the command and its wrapper are stopped. Before that, `fg` sends no SIGCONT.
+    "stopped": "for p in $(cat pids); do "
+    'until [ "$(grep -h ^State: /proc/$p/task/*/status | cut -c 8 | uniq)" = T ]; do sleep 0.02; done; '
     "done; say stopped",
     "place": 'set -- $(cat /proc/$$/stat); if [ "$5" = "$8" ]; then say foreground; else say background; fi',
     "show": 'say $(grep -E "$1" out | sort)',
