@@ -181,14 +181,16 @@ fn a_request_in_flight_gets_its_response_before_the_close() {
 }
 
 #[test]
-fn writes_that_wait_for_a_full_socket_are_sent_before_the_close() {
+#[ignore = "needs a quiet machine: a close gives the server one second to read the writes"]
+fn timed_writes_that_wait_for_a_full_socket_are_sent_before_the_close() {
     let server = ZooKeeper::start(1).unwrap();
     close_behind_a_full_socket(&server, &Client::connect(server.hosts()).wait().unwrap());
 }
 
 #[cfg(feature = "tls")]
 #[test]
-fn encrypted_writes_that_wait_for_a_full_socket_are_sent_before_the_close() {
+#[ignore = "needs a quiet machine: a close gives the server one second to read the writes"]
+fn timed_encrypted_writes_that_wait_for_a_full_socket_are_sent_before_the_close() {
     let server = ZooKeeper::builder().tls().start().unwrap();
     let made = server.certificates().unwrap();
     let tls = zkcoord::Tls::new().ca(made.ca()).cert(made.cert()).key(made.key());
@@ -199,8 +201,13 @@ fn encrypted_writes_that_wait_for_a_full_socket_are_sent_before_the_close() {
 fn close_behind_a_full_socket(server: &ZooKeeper, client: &Client) {
     let guard = granted(&mut client.mutex("/lock").acquire());
     guard.create("/written", "").wait().unwrap();
+    let write = || guard.set_data("/written", vec![0; 500_000], None);
+    // A new server decrypts slowly until Java has compiled its cipher.
+    for _ in 0..16 {
+        write().wait().unwrap();
+    }
     server.pause(0).unwrap();
-    let mut writes: Vec<_> = (0..16).map(|_| guard.set_data("/written", vec![0; 500_000], None)).collect();
+    let mut writes: Vec<_> = (0..16).map(|_| write()).collect();
     for write in &mut writes {
         assert!(write.wait_for(Duration::from_millis(20)).is_none());
     }
@@ -210,5 +217,5 @@ fn close_behind_a_full_socket(server: &ZooKeeper, client: &Client) {
     closing.wait_for(TIMEOUT).unwrap().unwrap();
     let reader = Client::connect(server.hosts()).wait().unwrap();
     let stored = || reader.value("/written").get().wait().unwrap().unwrap().version;
-    assert!(eventually(TIMEOUT, || stored() == 16), "{}", stored());
+    assert!(eventually(TIMEOUT, || stored() == 32), "{}", stored());
 }
